@@ -50,8 +50,7 @@ func (c Capabilities) Wider(bound Capabilities) string {
 	return ""
 }
 
-// exceedsLimit reports whether limit allows more than bound. For both, 0 means no
-// limit.
+// exceedsLimit reports whether limit > bound, where 0 means unlimited for both.
 func exceedsLimit[T time.Duration | uint32](limit, bound T) bool {
 	return bound != 0 && (limit == 0 || limit > bound)
 }

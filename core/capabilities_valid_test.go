@@ -73,7 +73,7 @@ func TestCapabilitiesValid(t *testing.T) {
 	}
 }
 
-// The property tests run over validSets, so a change to Valid must not shrink it unnoticed.
+// The property tests use the function validSets as input, so a change to Valid must not silently shrink it.
 func TestNumberOfValidSets(t *testing.T) {
 	withDelay, without := 0, 0
 	for _, c := range validSets() {

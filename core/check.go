@@ -19,7 +19,7 @@ type Declared struct {
 	Floor          time.Duration // largest value that the minimum retry delay grows to (see [Floor]); 0 = disabled
 	Forward        Route         // where messages are forwarded before the ack, if anywhere
 	Reply          Route         // where replies are sent before the ack, if anywhere
-	Publishes      []Route       // destinations of the messages that the handler queues to be published after it returns
+	Publishes      []Route       // destinations of the handler's PublishWith calls
 	Panic          Reaction      // how a panic is treated; zero = retry
 	Undecodable    Reaction      // how an undecodable message is treated; zero = drop
 	Errors         []ErrorClass  // handler errors that have their own reaction
@@ -30,7 +30,7 @@ type Declared struct {
 	Batch          int  // maximum batch size; 0 means 1
 	BatchJournal   bool // the journal is a host.BatchJournal
 	KeepOrder      bool // later messages of a key wait for one that is being retried
-	HoldKey        bool // later messages of a key also wait while one is a stored dead letter
+	HoldKey        bool // a stored dead letter also blocks the later messages of its key
 	SharedJournal  bool // all replicas use one journal
 	Inbox          bool // the handler's work and publishes commit in one transaction
 	DropsOverflow  bool // the source discards new messages if the host is slow to take them

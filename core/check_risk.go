@@ -97,7 +97,7 @@ func discardName(result namedOutcome, plan *Plan) string {
 func (r riskFinder) checkRoutes() {
 	check := func(option, noun string, to *Route, journaled bool, fix string) {
 		kept := to.Caps.Retains == RetainTransport && to.Caps.Confirms >= ConfirmHandedOver || to.Caps.Retains == RetainProcess && journaled
-		// A non-persistent session also loses the messages sent to it. The source's own warning covers that.
+		// A non-persistent session also loses the messages sent to it, but the warning about the source covers that.
 		sameCause := to.Own && r.e.source.Ack != AckNone && r.e.source.Unsettled == UnsettledLost
 		if to.State == RouteOpen && !kept && !sameCause {
 			r.addWarning(option, fmt.Sprintf("%s go to %s, where nothing keeps them if the receiver is down or crashes",

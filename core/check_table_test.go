@@ -76,7 +76,7 @@ var checkRows = map[string]func(t *testing.T){
 	},
 }
 
-// partialCheckRows is like checkRows, for the rows that also describe a plan.
+// partialCheckRows tests the startup checks of the rows that describe both a check and a plan.
 var partialCheckRows = map[string]func(t *testing.T){"S-MQT-41": noAddress("M")}
 
 var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}

@@ -180,7 +180,7 @@ func (pl *planner) addPublishFallback(t Target, age time.Duration) uint8 {
 		pl.add(pl.copyStep(ActKeep, t, 0))
 		pl.endBranch()
 	case source.MaxDeliveries > 0:
-		// Each requeue would bring the source closer to discarding the message.
+		// Keep the delivery, because each requeue would count against the source's delivery limit.
 		pl.add(pl.copyStep(ActKeep, t, 0))
 		pl.endBranch()
 	case source.Requeue == RequeueDelayed:

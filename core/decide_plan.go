@@ -142,7 +142,7 @@ const (
 	LogCrash               // L-CRASH: the previous run crashed, or a message was identified as the cause of crashes
 	LogAdmin               // L-ADMIN: a request to the admin API changed or exported something
 	LogReassigned          // L-REASSIGN: handlers were cancelled, or messages wait, because another replica may get their messages
-	LogStall               // L-STALL: work has waited for a minute without progress, or moves again
+	LogStall               // L-STALL: work has made no progress for a minute, or has resumed
 	LogSlow                // L-SLOW: a handler has run for a minute
 	LogDestination         // L-DESTINATION: a destination refuses messages or does not answer, or works again
 	LogProblem             // L-PROBLEM: an entry of the problem list began, became critical or ended
@@ -157,7 +157,7 @@ type Step struct {
 	Else  uint8  // index of the next step if this one fails; 0 = end the plan
 	Again bool   // repeat the publish if its result is unknown
 	End   bool   // the plan ends if this step succeeds
-	Max   bool   // Delay is the longest that the source allows; used only for printing
+	Max   bool   // Delay is the source's maximum; this flag affects only printing
 	Count uint64 // value of the copy's CountHeader, for a publish, store or park
 	Delay time.Duration
 }

@@ -117,7 +117,7 @@ func TestAttemptNumber(t *testing.T) {
 	}
 }
 
-// The minimum retry delay is zero, then 50 ms doubling to a second.
+// The minimum retry delay starts at zero. It then becomes 50ms, and doubles until it reaches a second.
 func TestFloor(t *testing.T) {
 	const ms = time.Millisecond
 	for k, want := range []time.Duration{0, 0, 50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms, time.Second, time.Second} {
@@ -254,7 +254,7 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	}
 }
 
-// The caller ends the repeats by passing ResultTransient.
+// The cursor repeats the publish until the caller gives up by passing ResultTransient.
 func TestCursorRepeatsAPublishWhoseResultIsUnknown(t *testing.T) {
 	c := core.Case{Source: outcometable.Kinds()["M"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 	p := core.Policy{MaxAttempts: 3}

@@ -58,7 +58,7 @@ type explainer struct {
 	source      *Capabilities
 	retry, dead *Route
 	declared    *Declared
-	usesCopies  bool // a row of the table makes a retry copy, possibly only after a failed step
+	usesCopies  bool // some row of the table makes a retry copy, possibly only as a fallback
 }
 
 // namedOutcome is a handler outcome with its label in the table.

@@ -107,7 +107,7 @@ type location uint8
 const (
 	absent     location = 1 << iota // the original or copy no longer exists
 	present                         // at the source or destination
-	pending                         // in the journal or the host's memory
+	pending                         // waiting in the journal or the host's memory
 	duplicated                      // at the destination, and will be published again
 )
 
@@ -184,8 +184,8 @@ func (m *messageState) locateCopy(crashed crashSet) location {
 		p |= ifResent
 	}
 	if !hasRow || !crashed.host && !m.destination.keepsJournalRow() {
-		// The copy is not published again: it has no journal row, or the surviving host
-		// deletes the row next.
+		// The copy is not published again. Either it has no journal row, or the host has
+		// survived and will delete the row in its next step.
 		return p
 	}
 	possible := p & duplicated
@@ -215,7 +215,7 @@ func (m *messageState) locateUnsentCopy(crashed crashSet, hasRow bool) location 
 	case crashed.targetPlugin && !m.destination.Restarts && !m.c.Journal:
 		return absent
 	default:
-		return pending // in the host's memory
+		return pending // the copy waits in the host's memory
 	}
 }
 

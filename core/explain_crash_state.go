@@ -56,9 +56,9 @@ func stateAfter(path []Done, done int, c *Case) *messageState {
 	return m
 }
 
-// needsAnotherDelivery reports whether the message must be retried or dead-lettered. It
-// looks at the plan's steps first and at the handler's outcome only if they do not
-// tell, because the policy can override the outcome.
+// needsAnotherDelivery reports whether the message must be retried or dead-lettered.
+// The policy can override the handler's outcome, so the plan's steps take precedence
+// over that outcome.
 func needsAnotherDelivery(path []Done, c *Case) bool {
 	for i := range path {
 		s := &path[i].Step

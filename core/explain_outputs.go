@@ -14,7 +14,7 @@ type output struct {
 
 // outputs returns the publishes that precede the ack, in order.
 func (e *explainer) outputs() []output {
-	if e.declared.Inbox { // return none: with an inbox, the outbox publishes them after the handler's commit
+	if e.declared.Inbox { // an inbox sends the outputs through the outbox, so none precedes the ack
 		return nil
 	}
 	var out []output

@@ -28,7 +28,7 @@ func (e *explainer) results() []OverviewRow {
 		case strings.HasPrefix(result.name, "error "):
 			errorClasses = append(errorClasses, g)
 		case strings.HasPrefix(result.name, "retry-after"):
-			g.rows = g.rows[:1] // omit the last attempt, which is the same as for a plain retry
+			g.rows = g.rows[:1] // omit the row for the last attempt, which would repeat that of a plain retry
 			if n := len(delays); n > 0 && g.sameSteps(delays[n-1]) {
 				delays[n-1].names[0] = joinDelays(delays[n-1].names[0], result.name)
 			} else {
@@ -104,7 +104,7 @@ func (e *explainer) rowsByAttempt(result namedOutcome) []OverviewRow {
 		}
 	case e.policy.Elapsed:
 		early, late = "within "+elapsed, "after "+elapsed
-		first = e.describeSteps(result, classes[1]) // use a repeated attempt, to show the minimum retry delay
+		first = e.describeSteps(result, classes[1]) // describe a later attempt, which shows the minimum retry delay
 	}
 	return []OverviewRow{{early, first}, {late, last}}
 }

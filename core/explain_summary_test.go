@@ -93,7 +93,7 @@ func TestCrashGuarantees(t *testing.T) {
 		journal          bool
 		crash            core.Party
 		lost, duplicated string
-		text             string // part of the description of a host crash
+		text             string // expected in the description of a host crash
 	}{
 		{"persistent session", session, stored, false, core.PartyHost, "retry-waiting", "in-flight retry-sent dead-letter output", "Waiting retries are LOST without a journal."},
 		{"persistent session, journal", session, stored, true, core.PartyHost, "", all, "Waiting retries survive in the journal."},

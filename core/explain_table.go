@@ -30,7 +30,7 @@ type Table struct {
 
 // Profile is the part of a table about one capability set.
 type Profile struct {
-	Source   string `json:"source"`   // the capabilities in words
+	Source   string `json:"source"`   // an English description of the capabilities
 	Delivery string `json:"delivery"` // what a crash does to in-flight messages
 	Counts   string `json:"counts"`   // who counts attempts
 	Rows     []Row  `json:"rows"`
@@ -40,7 +40,7 @@ type Profile struct {
 	Guarantees []Guarantee `json:"guarantees"` // what a crash can lose or duplicate, for each [Party] that can crash and each [Stage] of a message
 
 	Route  RetryKind `json:"route"`  // how an ordinary handler error is retried; see [ChooseRoute]
-	Reason string    `json:"reason"` // why; the wording may change between releases
+	Reason string    `json:"reason"` // why Route was chosen; the wording may change between releases
 }
 
 // Row describes the plan for one outcome over a range of attempts.

@@ -185,8 +185,8 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// A copy that only this process reads does not wait for other producers' messages,
-// only for those in flight.
+// A retry copy that stays in this process waits only for the messages already in flight. A copy that goes
+// through a broker joins the end of the broker's queue.
 func TestExplainOrderOfOwnCopies(t *testing.T) {
 	for retains, want := range map[core.Retention]string{
 		core.RetainProcess:   "the copy arrives after the messages in flight",

@@ -18,8 +18,8 @@ func (e *explainer) ackTimeout() time.Duration {
 	return e.source.MaxHold
 }
 
-// waitFor returns where a first delivery waits after a failure that its message did not cause, such
-// as an outage.
+// waitFor returns where a message waits if its first delivery fails for an external reason, such as
+// an outage.
 func (e *explainer) waitFor(c fate.Case) fate.Fate {
 	d := e.declared
 	rules := fate.Rules{MaxSnoozes: d.Snooze.Times, MaxSnoozeTime: math.MaxInt64, PublishTimeout: math.MaxInt64, Journal: d.BatchJournal}

@@ -149,7 +149,7 @@ func TestForDeadLetterEncodesUnsupportedHeaders(t *testing.T) {
 	}
 }
 
-// A dead letter has only headers that its destination supports. All others are found in EncodedHeader.
+// A dead letter has only headers that its destination supports. The rest can be decoded from EncodedHeader.
 func TestForDeadLetterLosesNoHeader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pair := rapid.Custom(func(t *rapid.T) core.Header {

@@ -55,7 +55,7 @@ func TestFirstFailureIsReplaced(t *testing.T) {
 	}
 }
 
-// FirstFailure returns the time that WithFirstFailure set, whenever the message was dead-lettered before.
+// FirstFailure returns the time that WithFirstFailure set, whatever timestamp an earlier dead-lettering left.
 func TestFirstFailureAfterADeadLetter(t *testing.T) {
 	at := time.Date(2026, 11, 30, 12, 0, 5, 0, time.UTC)
 	for _, died := range []string{"2026-11-30T12:00:04Z", "2026-11-30T12:00:05Z", "9999-01-01T00:00:00Z", "?"} {

@@ -59,7 +59,7 @@ type decision struct {
 	policy core.Policy
 	c      core.Case
 	plan   core.Plan
-	capped bool // the attempt limit is reached or exceeded
+	capped bool // the message has reached or exceeded its attempt limit
 }
 
 func (s *decision) String() string {
@@ -102,7 +102,7 @@ var (
 )
 
 // everyDecision yields combinations of capability set, policy, outcome, attempt, routes, void state and
-// journal. It samples one combination in every step, which still covers every valid capability set.
+// journal. The argument step is the sampling interval. The sample still covers every valid capability set.
 func everyDecision(step int) iter.Seq[*decision] {
 	sets := validSets()
 	return func(yield func(*decision) bool) {
@@ -143,7 +143,7 @@ func everyPolicy() []core.Policy {
 	return out
 }
 
-// everyCase yields the cases for one source, policy and outcome. It skips a case if take returns false.
+// everyCase yields the cases for one source, policy and outcome. It skips a case if take() returns false.
 func everyCase(caps core.Capabilities, p core.Policy, o core.Outcome, take func() bool) iter.Seq[core.Case] {
 	return func(yield func(core.Case) bool) {
 		copies := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter || o.Kind == core.OutcomeDeadLetter

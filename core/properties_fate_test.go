@@ -128,7 +128,7 @@ func crashLosesNothing(s *decision, path core.Path) string {
 	return ""
 }
 
-// Without failures or crashes nothing is duplicated, and final outcomes end as done.
+// If nothing fails or crashes, no message is duplicated, and a final outcome results in EndingDone.
 func noDuplicatesWithoutFailure(s *decision) string {
 	path := s.plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil)
 	end := core.Fate(path, len(path), core.PartyNobody, &s.c)

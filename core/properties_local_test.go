@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// does reports whether the plan has a step with the action.
+// does reports whether the plan has a step that performs the given action.
 func (s *decision) does(a core.Action) bool {
 	return slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Do == a })
 }
@@ -44,7 +44,7 @@ func localRetriesPublishNothing(s *decision) string {
 	return ""
 }
 
-// Without Policy.Local, a local route changes only the plans that would republish.
+// Without Policy.Local, a local retry route changes only the plans that would otherwise publish a copy.
 func localRetriesReplaceOnlyCopies(s *decision) string {
 	if !s.c.Retry.Local || s.policy.Local {
 		return ""

@@ -21,7 +21,7 @@ type property struct {
 	onPath func(s *decision, path core.Path) string
 }
 
-// properties are all checked in one pass over the cases.
+// properties lists the invariants that are checked together, in one pass over the cases.
 var properties = []property{
 	{name: "one verdict", onPath: oneVerdict},
 	{name: "verdicts within capabilities", onPlan: verdictsWithinCapabilities},
@@ -68,7 +68,7 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 		found[name] = why + "\n" + s.String()
 	}
 	plans, paths := 0, 0
-	// Many cases have the same plan and pathInputs. Check their paths only once.
+	// Many cases have the same pathInputs, so check the paths only once for each distinct value.
 	seen := map[pathInputs]bool{}
 	for s := range everyDecision(step()) {
 		plans++
@@ -237,7 +237,7 @@ func noAckBeforeConfirmation(s *decision, path core.Path) string {
 	return ""
 }
 
-// A source that counts deliveries gets no copies below the attempt limit.
+// If the source counts deliveries, no retry below the attempt limit is published as a copy.
 func noCopyWhereTheSourceCounts(s *decision) string {
 	if s.c.Source.Counts != core.CountNative || s.policy.Local {
 		return ""
@@ -333,7 +333,7 @@ func wellFormed(s *decision) string {
 	return ""
 }
 
-// With an empty policy, only retry-after publishes.
+// With an empty policy, only the outcome OutcomeRetryAfter can lead to a publish.
 func emptyPolicyPublishesNothing(s *decision) string {
 	if !s.policy.Empty() || s.c.Outcome.Kind == core.OutcomeRetryAfter {
 		return ""

@@ -22,13 +22,13 @@ const (
 // Choice is the result of [ChooseRoute].
 type Choice struct {
 	Kind   RetryKind // the route of an ordinary handler error
-	Reason string    // why, as a phrase that follows "because"
+	Reason string    // why Kind was chosen, as a phrase that follows "because"
 
-	// A handler can ask for a delay that needs another route than Kind. These fields limit the
-	// routes of every retry. Each implies the ones before it.
+	// A handler can request a delay that the route in Kind cannot provide. These fields restrict the
+	// routes of all retries, including those. Each field implies the ones above it.
 	NoCopies  bool // local retries replace copies: the Route in [Case] is Local
 	NoNacks   bool // local retries replace nacks too: the [Policy] is Local
-	Requested bool // a rule or default asks for that, so the transport need not support the policy
+	Requested bool // a rule or default requests local retries, so the transport need not support the policy
 }
 
 // ChooseRoute chooses how a subscription retries: by a nack, a copy or a local retry. It is a
@@ -52,7 +52,7 @@ func ChooseRoute(p Policy, profiles []Capabilities, d Declared) Choice {
 	case reachesDeliveryLimit(&p, profiles):
 		c = Choice{Kind: RetryLocal, Reason: "unlimited nacks would reach the broker's delivery limit", NoNacks: true}
 	case copyProblem != "" && !slices.ContainsFunc(profiles, canNack):
-		// This holds even without a retry policy, so that failed messages are not discarded.
+		// Retry locally even without a retry policy, so that failed messages are not discarded.
 		c = Choice{Kind: RetryLocal, Reason: noNack + ", and " + copyProblem, NoNacks: true}
 	case nackProblem != "" && copyProblem != "":
 		c = Choice{Kind: RetryLocal, Reason: nackProblem + ", and " + copyProblem}
@@ -69,7 +69,7 @@ func ChooseRoute(p Policy, profiles []Capabilities, d Declared) Choice {
 	}
 	c.NoCopies = c.NoNacks || copyProblem != ""
 
-	// The policy may give up at the first failure, whichever route is open.
+	// Whichever route is available, the policy may give up at the first failure.
 	switch {
 	case p.MaxAttempts == 1:
 		c.Kind, c.Reason = RetryNone, "the attempt limit is 1"
@@ -94,7 +94,7 @@ func whyLocalIsRequested(p *Policy, profiles []Capabilities, d *Declared) string
 	case !d.PreferLocal || p.RetryTo:
 		return ""
 	}
-	// The service defaults leave retries only to a transport that can do all the work.
+	// Under the service defaults, retries are local unless the transport fully supports them.
 	for _, source := range profiles {
 		switch {
 		case !canNack(source):
@@ -104,7 +104,7 @@ func whyLocalIsRequested(p *Policy, profiles []Capabilities, d *Declared) string
 		case source.Requeue != RequeueDelayed:
 			return "the transport cannot delay a nack"
 		case source.MaxDelay > 0:
-			// Such a transport usually keeps the message unacked meanwhile, which slows down the others.
+			// A transport that limits the delay usually keeps the message unacked, which slows other messages.
 			return "the transport limits the delay of a nack"
 		}
 	}
@@ -121,12 +121,12 @@ func reachesDeliveryLimit(p *Policy, profiles []Capabilities) bool {
 	})
 }
 
-// whyNackFails says why one retry needs a copy or a local retry. It returns "" if the retry is left
-// to the transport. [Decide] asks again for each retry, with that retry's delay.
+// whyNackFails says why a retry needs a copy or a local retry. It returns "" if the transport can
+// carry out the retry. [Decide] calls it for each retry, with that retry's delay.
 func whyNackFails(p *Policy, source *Capabilities, delayed bool, delay time.Duration) string {
 	switch {
 	case source.Counts == CountNative:
-		return "" // a copy would reset the transport's count
+		return "" // use no copy, because it would reset the transport's delivery count
 	case !delayed && !p.hasLimit():
 		return "" // there is no delay to apply, and no attempt to count
 	case source.Requeue == RequeueNone:

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Nacks and copies without a journal are in TestSummaryNamesTheRetryMechanism.
+// TestSummaryNamesTheRetryMechanism covers the remaining routes: nacks, and copies without a journal.
 func TestWhenRetriesAreLocal(t *testing.T) {
 	type sets = []core.Capabilities
 	acks := core.Capabilities{Ack: core.AckSingle}
