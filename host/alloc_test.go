@@ -38,7 +38,7 @@ func TestRawHandlersDoNotAllocate(t *testing.T) {
 	}
 }
 
-// plain returns a runner for f that reuses buffers.
+// plain returns a runner for the handler f, with ReuseBuffers as its only rule.
 func plain[T any](f Handler[T]) *runner[T] {
 	rules, _ := resolveRules([]Rule{ReuseBuffers()}, nil)
 	e := &Endpoint{name: "in", host: new(Host)}

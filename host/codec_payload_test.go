@@ -45,7 +45,7 @@ func (c codecError) Marshal(any) ([]byte, error) { return nil, c }
 func (c codecError) Unmarshal([]byte, any) error { return c }
 func (c codecError) Error() string               { return string(c) }
 
-// expectCodec checks which codec encodes and decodes v. An empty want means that no codec in cs is used.
+// expectCodec checks which codec encodes and decodes v. If want is "", no codec in cs may be used.
 func expectCodec[T any](t *testing.T, cs *codecs, contentType string, v T, want codecError) {
 	t.Helper()
 	_, _, _, err := encode(t.Context(), cs, "orders", v, contentType)
@@ -81,7 +81,7 @@ func TestCodecReplacesABuiltInOneForItsWholeFormat(t *testing.T) {
 func TestDecodeJSON(t *testing.T) {
 	for name, c := range map[string]struct {
 		contentType, payload string
-		wrong                string // expected in the error; empty for success
+		wrong                string // text expected in the error; empty if decoding succeeds
 	}{
 		"by default":                   {"", `{"id":7}`, ""},
 		"as the header says":           {"application/json; charset=utf-8", `{"id":7}`, ""},

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// at sets a rule's source location to p.
+// at returns the rule r with its source location set to p.
 func at(p location, r Rule) Rule {
 	r.location = p
 	return r
@@ -149,7 +149,7 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 			}
 			places := f.Places
 			if f.Message == "Is(gone) is given twice" {
-				places = nil // this finding's locations are real source lines, not those set by at
+				places = nil // this finding has real source lines, not the fake ones from the helper at()
 			}
 			got = append(got, append([]string{f.Endpoint, f.Option}, places...))
 		}

@@ -46,7 +46,7 @@ func TestScheduleDelays(t *testing.T) {
 func TestJitterSpreadsDelaysOverItsRange(t *testing.T) {
 	for name, c := range map[string]struct {
 		s             Schedule
-		least, beyond time.Duration // no delay is below least, and at least one is below beyond
+		least, beyond time.Duration // every delay must be >= least, and some delay must be < beyond
 	}{
 		"full by default": {Constant(time.Second), 1, time.Second / 2},
 		"full":            {Constant(time.Second).Jitter(1), 1, time.Second / 2},

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// A snooze reaches the engine with a fallback for when it cannot be snoozed: a retry after the same delay.
-// Backoff and OnError do not change that fallback.
+// If a message cannot be snoozed, the engine falls back to a retry after the same delay. The Backoff and
+// OnError rules do not change that fallback.
 func TestSnoozeFallsBackToARetryWithTheSameDelay(t *testing.T) {
 	rules, found := resolveRules([]Rule{
 		Backoff(Constant(time.Hour)), OnError(When(func(error) bool { return true }), AsDrop), SnoozeLimit(3, time.Minute),

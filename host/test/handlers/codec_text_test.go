@@ -14,7 +14,7 @@ import (
 
 type note string
 
-// shout is lower case in Go, and upper case as text.
+// shout is a string that marshals to upper case and unmarshals to lower case.
 type shout string
 
 func (s shout) MarshalText() ([]byte, error) { return []byte(strings.ToUpper(string(s))), nil }

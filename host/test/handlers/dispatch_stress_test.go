@@ -215,7 +215,7 @@ func (s *hostStorm) deliverWithFaults(kind string, service *hosttest.Service) {
 		case 4, 5, 6:
 			s.orders.Resume()
 		case 7:
-			if kind != "K" { // skip cumulative acks, where the next ack would cover the failed one
+			if kind != "K" { // "K" has cumulative acks, so the next ack would cover the failed one
 				s.b.FailVerdicts("orders", 1)
 			}
 		case 8:

@@ -81,7 +81,7 @@ func TestShutdownWhilePausedLosesNoMessage(t *testing.T) {
 			<-release
 			return nil
 		}, host.MaxAttempts(3))
-		in.Put("orders", "one", "two", "three") // before startup, so that they arrive together
+		in.Put("orders", "one", "two", "three") // queue these before startup, so that they are prefetched together
 		s.Serve(t)
 		waittest.Receive(t, began)
 		orders.Pause()
@@ -158,7 +158,7 @@ func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 				}, host.Workers(3), rule)
 				putKeyed(in, "orders", "a1", "b1", "a2", "c1", "a3", "b2", "c2", "a4")
 				s.Launch(t)
-				time.Sleep(6 * time.Second) // the time that the slowest key needs
+				time.Sleep(6 * time.Second) // long enough for the slowest key to finish
 				synctest.Wait()
 				if got := in.Verdicts("orders"); len(got) != 8 {
 					t.Errorf("settled %v, want all 8: other keys must not wait for the slowest", got)

@@ -25,7 +25,7 @@ type letterBatch = []*host.Message[string]
 // in lower case. The handler writes and publishes every letter, and then fails if the batch contains an X.
 type inboxBatchRig struct {
 	*rig.Local
-	down      rig.Blocker // makes commits fail
+	down      rig.Blocker // makes commits fail while it is on
 	undone    atomic.Int32
 	committed string // guarded by Mu
 }
@@ -73,7 +73,7 @@ func (r *inboxBatchRig) record(ctx context.Context, letters string) {
 	r.Runs = append(r.Runs, letters)
 }
 
-// handle delivers letters and returns the handler's calls.
+// handle delivers one message for each letter, and returns the handler calls that follow.
 func (r *inboxBatchRig) handle(letters string) []string {
 	for _, letter := range letters {
 		r.Broker.Deliver("orders", hosttest.JSON(string(letter)))

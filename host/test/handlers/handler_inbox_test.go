@@ -92,7 +92,7 @@ func TestInboxMessageWithoutAnyIDFails(t *testing.T) {
 		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", new(rig.Blocker).Failing(rig.AnyCall, nil))))
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Inbox(), host.DeadLetterTo(rig.Dest("in", "dead"), host.WithCauses()))
 		s.Serve(t)
-		q.Put("orders", "") // this transport identifies a message by its payload
+		q.Put("orders", "") // this transport uses the payload as the identity, so an empty message has none
 		synctest.Wait()
 		if dead := q.Took("dead"); len(dead) != 1 || !strings.Contains(dead[0].Headers.Value(core.ReasonHeader), "cannot identify the message") {
 			t.Errorf("got the dead letters %v", dead)

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// ask builds a request for the queue "ask". headers alternates names and values.
+// ask builds a request for the queue "ask". The variadic arguments are alternating header names and values.
 func ask(payload string, headers ...string) core.Message {
 	m := core.Message{Name: "ask", Payload: []byte(payload)}
 	for i := 0; i < len(headers); i += 2 {
@@ -52,7 +52,7 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-// A reply includes the request's carry only if it is published on the request's endpoint.
+// A reply includes the request's carry (its transport data) only if both use the same endpoint.
 func TestRepliesCarry(t *testing.T) {
 	in, out := rig.NewQueues(), rig.NewQueues()
 	var sent, strayed pluginapi.Outgoing

@@ -145,8 +145,8 @@ func TestPublishWithTooLate(t *testing.T) {
 	}
 }
 
-// Once publish middleware has returned, the caller may reuse its payload. A call of next that is still
-// in flight, or that starts later, fails.
+// Once publish middleware has returned, the caller may reuse its payload. If the middleware's call of
+// next() is still in flight by then, or starts later, that call fails.
 func TestPublishMiddlewareThatGivesUp(t *testing.T) {
 	for name, pass := range map[string]func(next host.PublishNext, ctx context.Context, o *host.Outgoing, results chan<- error) error{
 		"in flight": func(next host.PublishNext, ctx context.Context, o *host.Outgoing, results chan<- error) error {

@@ -76,7 +76,7 @@ func TestMiddlewareDecides(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrap func(next host.Next, ctx context.Context, m host.Incoming) error
 		want string
-		log  string // expected in exactly one log line, unless empty
+		log  string // if not empty, exactly one log line must contain this text
 	}{
 		"nil without the handler acks": {
 			func(host.Next, context.Context, host.Incoming) error { return nil }, "ack x", "",

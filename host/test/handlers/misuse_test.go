@@ -193,7 +193,7 @@ func TestTracerWithoutSpans(t *testing.T) {
 			func(ctx context.Context, _ []*host.Message[[]byte]) []error { return []error{ctx.Err()} }, host.MaxAttempts(1))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
 		b.Deliver("batches", hosttest.Text("x"))
-		b.Deliver("orders", hosttest.Text("x")) // deliver this last, because its handler's publish also uses up a message number
+		b.Deliver("orders", hosttest.Text("x")) // deliver this last, or its handler's publish could take message number 2
 		s.Wait()
 		if got := fmt.Sprint(b.Verdicts("batches"), b.Verdicts("orders"), len(b.Published("out"))); got != "[1 ack] [2 ack] 1" {
 			t.Errorf("got %s", got)

@@ -152,7 +152,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 	}
 }
 
-// A handler may call Seek on its own subscription. Its ack does not stop its message from being replayed.
+// A handler may call Seek on its own subscription. The current message is replayed even if the handler acks it.
 func TestSeekFromAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

@@ -446,7 +446,7 @@ func TestLongHandlerIsLoggedOnceWithItsMessageID(t *testing.T) {
 	}
 }
 
-// A message whose inbox commit times out moves to the journal, and then waits for that write.
+// The inbox commit hangs until it times out, and then the write of the retry hangs. Both count as one stall.
 func TestStallLastsWhileWorkMovesFromOneJournalCallToAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fault rig.Blocker

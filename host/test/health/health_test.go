@@ -155,7 +155,7 @@ func TestHealthOfPauses(t *testing.T) {
 	})
 }
 
-// Health reports a subscription as tripped from when its circuit opens until a probe succeeds.
+// Health reports a subscription as tripped once its circuit opens, and until a probe succeeds.
 func TestHealthOfACircuitBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// spans is a tracer that records its spans. The header "trace" passes each span's name on to the next.
+// spans is a tracer that records its spans. It propagates the parent span's name in the header "trace".
 type spans struct{ rig.HookLog }
 
 type spanKey struct{}

@@ -125,7 +125,7 @@ func TestRestartsCostUnstartedAndSnoozedMessagesNoAttempt(t *testing.T) {
 	})
 }
 
-// restartFiveTimes gives one key a backlog, and restarts its replica five times: the source's delivery limit.
+// restartFiveTimes gives one key a backlog, and restarts the replica five times. The delivery limit is also five.
 func (w *world) restartFiveTimes() {
 	w.workers, w.work = 16, takes(3*time.Second)
 	w.publish("k", 14)
@@ -155,7 +155,7 @@ func TestShutdownWithoutAJournalWarnsOfTheDeliveryLimit(t *testing.T) {
 	})
 }
 
-// useUpDeliveries makes the next delivery of each message its fourth of five.
+// useUpDeliveries sets each message's delivery count to 3, so that only two of its five deliveries remain.
 func (w *world) useUpDeliveries() {
 	w.queue.Each(func(m *message) { m.Deliveries = 3 })
 }
@@ -164,7 +164,7 @@ func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		w.journal = memjournal.New()
 		w.order[0] = host.ByKeyFunc(func(core.Message) string {
-			time.Sleep(time.Second) // shutdown begins before the message is queued
+			time.Sleep(time.Second) // lets shutdown begin before the host has queued the message
 			return "k"
 		})
 		w.publish("k", 2)

@@ -42,7 +42,7 @@ func eachOrder(t *testing.T, test func(*world)) {
 	}
 }
 
-// interruptBacklog installs a fast handler that first calls interrupt with the number of the call.
+// interruptBacklog installs a fast handler. Each call first passes its sequence number to the callback.
 func (w *world) interruptBacklog(interrupt func(r *replica, call int32)) {
 	var calls atomic.Int32
 	w.work = func(_ context.Context, r *replica, _ string) error {
@@ -82,8 +82,8 @@ func TestPausedReplicaReturnsAllItsMessagesAndResumesInOrder(t *testing.T) {
 	})
 }
 
-// resumeDuringRefund delays the requeue of the prefetched messages, which is due after d. It
-// resumes the replica while that requeue is in flight.
+// resumeDuringRefund resumes the replica while the requeue of its prefetched messages is still in flight.
+// The argument d is the time until that requeue starts.
 func (r *replica) resumeDuringRefund(d time.Duration) {
 	time.Sleep(d - 100*time.Millisecond)
 	r.inject(delayed, 200*time.Millisecond)

@@ -29,7 +29,7 @@ type world struct {
 	broker   *memory.Broker
 	queue    *leasetest.Queue
 	versions map[string]int       // the newest version of each key
-	journal  *memjournal.Database // nil for none
+	journal  *memjournal.Database // nil if the service has no journal
 	log      logtest.Log
 
 	// Set these before a replica starts.

@@ -22,7 +22,7 @@ import (
 
 // topicBroker is a driver.Session with faults that a test can inject.
 type topicBroker struct {
-	faults sync.Map      // by topic or destination
+	faults sync.Map      // the injected faults, keyed by topic or destination
 	ticks  chan struct{} // each value sent here delivers a message on the topic "ticks"
 	sent   atomic.Int64
 	counts core.CountMode

@@ -19,13 +19,13 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// riskSetup is a configuration that a test can change by following a risk's fix.
+// riskSetup is a host configuration. A test changes it by applying the fix that a risk warning suggests.
 type riskSetup struct {
 	source                         core.Capabilities
 	attempts                       int
-	dead                           string // "store", a destination, or empty
-	forward, retryTo               string // a destination, or empty
-	journal, backoff, local, reads bool   // reads adds a subscription to retryTo
+	dead                           string // where dead letters go: "store" for the journal, a destination's name, or ""
+	forward, retryTo               string // the destinations of Forward and RetryTo; "" omits the rule
+	journal, backoff, local, reads bool   // if reads is set, the host also subscribes to the retryTo destination
 	undecodable                    host.Reaction
 }
 
@@ -95,8 +95,8 @@ func (s riskSetup) risks(t *testing.T) ([]host.Finding, error) {
 	return slices.DeleteFunc(found, func(f host.Finding) bool { return !f.Risk || f.Subscription != "orders" }), err
 }
 
-// explainedLosses returns the ways to lose a message that Explain shows. Each maps to the Option
-// values of the risks that could report it. "" is the risk of a source that does not redeliver.
+// explainedLosses maps each kind of message loss that Explain shows to the Finding.Option values of the
+// warnings that may report it. The warning that a source does not redeliver has an empty Option.
 func explainedLosses(s riskSetup, table core.Table) map[string][]string {
 	o, losses := table.Profiles[0].Overview, map[string][]string{}
 	note := func(shown bool, loss string, options ...string) {

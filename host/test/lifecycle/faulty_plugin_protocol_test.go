@@ -102,7 +102,7 @@ func TestProtocolViolationsOnASubscription(t *testing.T) {
 	}
 }
 
-// A protocol violation during startup fails it, without hanging the host or exhausting its memory.
+// A protocol violation during startup makes startup fail, without hanging the host or exhausting its memory.
 func TestProtocolViolationsAtStartup(t *testing.T) {
 	describes := func(settings, subscription string) *hostile {
 		return &hostile{describe: func() any {
@@ -268,7 +268,7 @@ func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 			out := host.To[[]byte](s.Host, e.To("out"))
 			s.Serve(t)
 			limit := waittest.Timeout
-			if tt.name == "nobody reads" { // no signal shows that the publish was sent, so let it time out
+			if tt.name == "nobody reads" { // the test cannot detect when this publish is sent, so let it time out
 				limit = time.Second
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers what rawCodec wraps
+	_ "google.golang.org/grpc/encoding/proto" // registers the protobuf codec, which rawCodec wraps
 	"google.golang.org/grpc/mem"
 
 	"github.com/longshore-go/longshore/host"
@@ -24,7 +24,7 @@ import (
 )
 
 // hostile is a plugin that violates the protocol. It uses gRPC directly instead of the SDK, and the host
-// attaches to it as to a plugin started by hand. Calls whose function is nil behave correctly.
+// attaches to it as if it had been started by hand. An RPC whose function field is nil behaves correctly.
 type hostile struct {
 	describe  func() any
 	inspect   func(*pb.InspectRequest) any
@@ -195,7 +195,7 @@ func (h *hostile) service() *grpc.ServiceDesc {
 	}
 	stream("Subscribe", func(g grpc.ServerStream) error {
 		s := &hostileStream{g}
-		s.next() // Start
+		s.next() // read the host's Start frame
 		if h.subscribe != nil {
 			h.subscribe(s)
 			return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The load of TestKillsUnderLoad.
+// These constants set the load of TestKillsUnderLoad.
 const (
 	killMessages = 1_500
 	kills        = 8
@@ -60,7 +60,7 @@ type killLoad struct {
 	source core.Capabilities
 	dead   bool
 
-	keys, batches bool // keys also selects four workers
+	keys, batches bool // if keys is set, four workers run and messages are ordered by key
 
 	mu   sync.Mutex
 	runs map[string]int    // handler runs by payload
@@ -92,7 +92,7 @@ func (l *killLoad) handle(_ context.Context, m *host.Message[[]byte]) error {
 	}
 }
 
-// handleAll is the batch version of handle.
+// handleAll is a batch handler that calls l.handle for each message.
 func (l *killLoad) handleAll(ctx context.Context, ms []*host.Message[[]byte]) []error {
 	out := make([]error, len(ms))
 	for i, m := range ms {
@@ -118,7 +118,7 @@ func (l *killLoad) run(t *testing.T) {
 		options = append(options, host.Window(window, 0))
 	}
 	orders := in.Subscription("orders", options...)
-	if l.batches { // four workers with two batches each fit in the window
+	if l.batches { // the batch size lets four workers hold two batches each within the window
 		host.HandleBatch(orders, window/8, 2*time.Millisecond, l.handleAll, rules...)
 	} else {
 		host.Handle(orders, l.handle, rules...)
@@ -142,8 +142,8 @@ func (l *killLoad) run(t *testing.T) {
 	l.account(t, s)
 }
 
-// missing lists the messages that did not reach their expected outcome. A source that counts deliveries
-// also counts those lost to a crash, so any of its messages may be dead-lettered without a final handler call.
+// missing lists the messages that did not reach their expected outcome. If the source counts deliveries, a
+// crash uses up an attempt too, so any message may be dead-lettered without a final handler call.
 func (l *killLoad) missing() []string {
 	deadLetters := l.deadLetters()
 	l.mu.Lock()

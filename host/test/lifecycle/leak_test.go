@@ -15,14 +15,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// How much resource usage may grow between the 10th and the 50th plugin restart.
+// These constants limit the growth in resource usage between the 10th and the 50th plugin restart.
 const (
 	moreGoroutines  = 5
 	moreDescriptors = 3
 	moreHeap        = 400 << 10
 )
 
-// usage is the resources that this process holds.
+// usage is a snapshot of the resources that this process holds.
 type usage struct {
 	goroutines, descriptors int
 	heap                    uint64
@@ -31,7 +31,7 @@ type usage struct {
 func measureUsage(t *testing.T) usage {
 	t.Helper()
 	runtime.GC()
-	runtime.GC() // a second collection frees what finalizers and pools released
+	runtime.GC() // collect twice, to free the memory that finalizers and pools released
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return usage{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}

@@ -201,7 +201,7 @@ func TestPluginIgnoresSignalsDuringShutdown(t *testing.T) {
 			b.Must(t, err)
 			b.Must(t, c.Signal(sig))
 			s.Stop()
-			// A released worker could start its second message until its subscription has stopped receiving.
+			// Keep the handlers blocked until intake has stopped, or a worker could start a second message.
 			waittest.Until(t, "all intake has stopped", func() bool { return len(s.Log.Lines("code=L-END")) == n })
 			close(release)
 			if err := s.Result(t); err != nil {

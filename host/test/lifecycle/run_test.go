@@ -55,7 +55,7 @@ func TestHandlersSettle(t *testing.T) {
 	want := []string{
 		"orders 1 attempt 1 last false", "orders 2 attempt 1 last false", "orders 3 attempt 1 last false",
 		"orders 4 attempt 1 last false", "orders 5 attempt 1 last false",
-		"orders 4 attempt 2 last true", // the copy joins the tail of its own queue
+		"orders 4 attempt 2 last true", // the retry copy joins the end of the same queue
 	}
 	if diff := cmp.Diff(want, seen); diff != "" {
 		t.Errorf("runs (-want +got):\n%s", diff)

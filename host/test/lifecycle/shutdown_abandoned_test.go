@@ -28,7 +28,7 @@ func TestAbandonedListIsComplete(t *testing.T) {
 
 func testAbandonedListIsComplete(t *testing.T) {
 	q, far := rig.NewQueues(), rig.NewQueues()
-	q.Publishing.Retains = core.RetainNothing // so the retry cannot be published early
+	q.Publishing.Retains = core.RetainNothing // keeps shutdown from publishing the waiting retry early
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
 	far.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {

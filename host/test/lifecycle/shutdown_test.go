@@ -124,7 +124,7 @@ func TestCancellationAtShutdownIsNotAFailure(t *testing.T) {
 				} else if a := e.Subscriptions[7]; a.Cancelled != 1 || a.Handlers != 0 || len(a.Messages) != 1 {
 					t.Errorf("listed %+v", a)
 				}
-				// Handlers are cancelled a tenth of the drain limit before it expires, or a second if that is less.
+				// Handlers are cancelled just before the drain limit. The margin is a tenth of the limit, at most a second.
 				if after := time.Duration(cancelled.Load() - stopped.Load()); after != grace-grace/10 {
 					t.Errorf("handlers were cancelled %v after shutdown began", after)
 				}

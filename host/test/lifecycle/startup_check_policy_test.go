@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// warned starts the service and returns the warnings from Explain. It checks that startup logs as many,
-// each with a source location.
+// warned starts the service and returns the warnings from Explain. It checks that startup logs the same
+// number of warnings, each with a source location.
 func warned(t *testing.T, s *rig.Service) []string {
 	t.Helper()
 	tables, err := s.Explain(t.Context())

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// failingUplink returns a broker that recovers after five minutes. Until then, each Connect returns fault
-// after delay. If atSubscribe is set, Subscribe fails instead.
+// failingUplink returns a broker that recovers after five minutes. Until then, each Connect waits for the
+// given delay and returns the given fault. If atSubscribe is set, Subscribe fails instead.
 func failingUplink(atSubscribe bool, delay time.Duration, fault error) *rig.Queues {
 	recovery := time.Now().Add(5 * time.Minute)
 	answer := func(ctx context.Context) error {

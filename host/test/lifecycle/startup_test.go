@@ -32,7 +32,7 @@ func TestStartupRejectsInvalidRetryPolicies(t *testing.T) {
 	for name, c := range map[string]struct {
 		source *rig.Queues
 		rules  []host.Rule
-		want   []string // the Option of each finding
+		want   []string // the Option field of each expected finding
 		words  []string // expected in the error
 	}{
 		"no retry destination": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
@@ -209,7 +209,7 @@ func TestStartupLogsEachRetryPolicy(t *testing.T) {
 }
 
 func TestStartupWarnsIfTheSourceCannotRetry(t *testing.T) {
-	q := rig.NewQueues() // a source such as MQTT QoS 1
+	q := rig.NewQueues() // this source is set up like MQTT QoS 1
 	q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledLost, Address: "own"}
 	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)

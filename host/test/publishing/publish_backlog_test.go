@@ -258,7 +258,7 @@ func TestParkedPublishLetsTheOthersPass(t *testing.T) {
 	})
 }
 
-// If order is empty, small messages may overtake the large one even before it is parked.
+// parkLargePublish parks a refused publish. Without ordering rules, small messages may overtake it earlier.
 func parkLargePublish(t *testing.T, order ...host.Rule) {
 	synctest.Test(t, func(t *testing.T) {
 		store, o := rig.NewLetterStore(t, 0), rig.NewOutage(t, false)

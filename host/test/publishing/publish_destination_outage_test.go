@@ -89,7 +89,7 @@ func TestHandlerThatPublishesToAFailingDestinationUsesNoAttempt(t *testing.T) {
 	})
 }
 
-// The publish fails with the handler's own timeout, so no broker error points to the destination.
+// The publish fails with the handler's own timeout error, not with a broker error that names the destination.
 func TestHandlerThatTimesOutOnASilentDestinationUsesNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := rig.NewOutage(t, false)
@@ -257,7 +257,7 @@ func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
 }
 
 // waitBehindAKey starts an outage in which a1 waits for its destination, and a2 and a3 wait for a1.
-// They arrive later, so their ack timeouts expire after that of a1.
+// a2 and a3 arrive two minutes after a1, so their ack timeouts expire later.
 func waitBehindAKey(t *testing.T) *rig.Local {
 	source := hosttest.CountingQueue()
 	source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
@@ -288,7 +288,7 @@ func TestWaitBehindAKeyNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 func TestMessageBehindAKeyIsLeftToTheBrokerIfItCannotBeRepublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := waitBehindAKey(t)
-		r.After(14 * time.Minute) // a1 has been republished by now; a2 and a3 would be at 17m
+		r.After(14 * time.Minute) // a1 has been republished by now; a2 and a3 are due to be republished at 17m
 		r.Broker.FailPublishes("orders", hosttest.Refused, hosttest.Always)
 		r.Expect("[] 1", r.After(3*time.Minute), r.Acked())
 	})

@@ -31,10 +31,10 @@ type fullStreams struct {
 	out    *host.Endpoint
 
 	mu       sync.Mutex
-	full     []string // refuses the names whose first segment is in this list
-	room     int      // if not zero, every stream refuses larger payloads
+	full     []string // the streams that refuse all messages; a name's first segment is its stream
+	room     int      // the largest payload that any stream accepts; 0 means no limit
 	refusals int
-	accepted map[string]int // by the name's first segment
+	accepted map[string]int // the number of accepted messages for each stream
 }
 
 func newFullStreams(t *testing.T, full ...string) *fullStreams {
@@ -64,7 +64,7 @@ func (f *fullStreams) setFull(full ...string) {
 	f.full = full
 }
 
-// refusalsDuring lets time pass, and returns the number of refusals meanwhile.
+// refusalsDuring sleeps for d, and returns how many publishes were refused in that time.
 func (f *fullStreams) refusalsDuring(d time.Duration) int {
 	f.mu.Lock()
 	f.refusals = 0

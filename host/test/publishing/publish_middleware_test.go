@@ -75,7 +75,7 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		middleware middlewareFunc
 		wantSync   string // the result of Publish
 		wantAsync  string // the result of PublishAsync
-		sent       int    // messages sent by both calls together
+		sent       int    // how many messages Publish and PublishAsync send in total
 	}{
 		"does nothing": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return host.Receipt{Position: []byte("mine")}, nil

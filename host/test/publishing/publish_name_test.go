@@ -105,7 +105,7 @@ func TestDistinctNamesAreNotRetained(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	before := heap()
-	for i := range 30_000 { // 15 MB of names with a delay, and as much without
+	for i := range 30_000 { // uses 15 MB of names for delayed publishes, and 15 MB for immediate ones
 		if _, err := p.Publish(t.Context(), nil, host.WithName(fmt.Sprintf("%01000d", i)), host.WithDelay(time.Duration(i%2))); err != nil {
 			t.Fatal(err)
 		}

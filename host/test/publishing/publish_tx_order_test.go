@@ -23,11 +23,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// flights records which messages a transport gets at the same time.
+// flights records which messages the host publishes concurrently.
 type flights struct {
 	mu       sync.Mutex
 	byTime   map[int64][]string
-	failures map[string][]core.FaultCode // by payload; each code fails one try
+	failures map[string][]core.FaultCode // the faults to inject for each payload; each fails one publish
 }
 
 func (f *flights) publish(m pluginapi.Outgoing) *pluginapi.Receipt {
@@ -64,7 +64,7 @@ func TestOutboxPublishesConcurrentlyOnlyWhereOrderAllows(t *testing.T) {
 	for name, c := range map[string]struct {
 		options  []host.Option
 		chains   bool
-		commit   string // payloads; the letter of each is its key
+		commit   string // the payloads to commit; each starts with its one-letter key
 		failures failures
 		want     string
 		parked   []string
@@ -110,7 +110,7 @@ func TestOutboxPublishesConcurrentlyOnlyWhereOrderAllows(t *testing.T) {
 				s := rig.NewService(append(c.options, host.WithJournal(db.Open("a", nil)))...)
 				rig.Attach(s.Host, "out", q)
 				s.Serve(t)
-				time.Sleep(4 * time.Second) // a parked message is not due yet
+				time.Sleep(4 * time.Second) // too short for a parked message to be retried
 				waiting, parked := rig.Outbox{T: t, DB: db}.State()
 				if got.String() != c.want || waiting > 0 || !slices.Equal(parked, c.parked) {
 					t.Errorf("got %q with %d waiting and %q parked, want %q with %q parked", got, waiting, parked, c.want, c.parked)

@@ -30,7 +30,7 @@ func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
 	const publishTimeout = 400 * time.Millisecond
 	for name, c := range map[string]struct {
 		down     time.Duration // how long the broker accepts no connections
-		starting time.Duration // how long it then refuses publishes
+		starting time.Duration // how long the broker refuses publishes after it is back
 	}{
 		"outage outlasts the publish timeout":          {down: publishTimeout * 3 / 2},
 		"outage uses up a part of the publish timeout": {down: publishTimeout / 2, starting: publishTimeout * 3 / 4},
@@ -71,7 +71,7 @@ func TestRefusedOutboxMessageIsParkedAlone(t *testing.T) {
 func TestOutboxMessagesWaitInOrderForTheirDestinationWhileOthersContinue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, o := newRelayRig(t, time.Second)
-		const failing = 70 // more than the relay publishes side by side
+		const failing = 70 // more messages than the outbox relay publishes concurrently
 		for _, name := range numerals(0, failing) {
 			r.Broker.FailPublishes(name, hosttest.Unavailable, hosttest.Always)
 			o.Commit(rig.Dest("in", name), "1", "2")

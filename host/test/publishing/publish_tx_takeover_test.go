@@ -98,7 +98,7 @@ func (c *cutRelay) setCut(cut bool) {
 	c.flush(true)
 }
 
-// start runs a replica, and makes it the relay by publishing the message "0".
+// start runs a replica, and publishes the message "0" so that this replica becomes the outbox relay.
 func (c *cutRelay) start(t *testing.T, db *memjournal.Database) {
 	s := rig.NewService(host.WithJournal(db.Open("old", c.noJournal.Failing(rig.AnyCall, errors.New("cut off")))))
 	s.Endpoint("out", host.Plugin{Name: "queues", InProcess: c}, nil)

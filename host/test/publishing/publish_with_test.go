@@ -310,7 +310,7 @@ func TestInvalidPublishesRuleFailsStartup(t *testing.T) {
 	}
 }
 
-// target is a Target that is not a Publisher.
+// target implements host.Target without being a Publisher.
 type target struct{ d core.Destination }
 
 func (t target) Destination() core.Destination { return t.d }

@@ -35,7 +35,7 @@ func newScheduleRig(t *testing.T, link memjournal.Link) *scheduleRig {
 	return r
 }
 
-// serve starts the host. register gets the subscription, and the Publishes rule that its handler needs.
+// serve starts the host. Its callback gets the subscription, and the Publishes rule that the handler needs.
 func (r *scheduleRig) serve(register func(*host.Subscription, host.Rule)) *scheduleRig {
 	sub := r.Declare()
 	r.later = host.To[[]byte](r.Host, r.In.To("later"))
@@ -81,7 +81,7 @@ func (r *scheduleRig) deliver(payloads ...string) {
 	synctest.Wait()
 }
 
-// holdName locks a schedule name, by cancelling it in a transaction that stays open until end is called.
+// holdName locks a schedule name. It cancels the name in a transaction that stays open until end() is called.
 func (r *scheduleRig) holdName(name string) (end func(error)) {
 	result := make(chan error)
 	go r.db.Transact(func(tx host.Tx) error {

@@ -211,7 +211,7 @@ func (r *waitRig) fixAndReplay() {
 func (r *waitRig) fixAndRestart() {
 	r.fixCause()
 	r.Abort()
-	_ = r.Result(r.T) // an abort is an error
+	_ = r.Result(r.T) // Run returns an error after an abort
 	r.startHost()
 }
 

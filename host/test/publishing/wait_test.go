@@ -21,7 +21,7 @@ import (
 // endlessWait describes one way for a message to stay stuck until an operator acts. The table in
 // docs/guides/on-call.md documents the same cases.
 type endlessWait struct {
-	source    func() core.Capabilities // the default is like Kafka
+	source    func() core.Capabilities // returns the source's capabilities; nil selects a Kafka-like source
 	noJournal bool
 	rules     []host.Rule
 	begin     func(*waitRig)
@@ -29,8 +29,8 @@ type endlessWait struct {
 	publishes bool         // the stuck message is a publish to "next", not a handler call
 
 	crowd        int    // how many stuck messages beginCrowdedWait sends; 1,200 by default
-	stops        string // the unrelated messages that one stuck message blocks, if any
-	crowdStops   string // overrides stops in the test with many stuck messages
+	stops        string // the expected result of waitRig.stopped with one stuck message; "" if nothing is blocked
+	crowdStops   string // if set, replaces the field stops in the test with many stuck messages
 	crowdReports string // text that the status must contain with many stuck messages
 	shows        string // the status that an operator sees with one stuck message
 
@@ -57,7 +57,7 @@ var endlessWaits = map[string]endlessWait{
 	},
 	"retry at the broker": {
 		source: hosttest.NATS, rules: hourly(), handle: returning(rig.ErrBroken),
-		shows: "nothing", // but see TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts
+		shows: "nothing", // TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts checks the log instead
 	},
 	"delayed copy in the journal": {
 		source: hosttest.Queue, rules: hourly(), handle: returning(rig.ErrBroken),
@@ -94,7 +94,7 @@ var endlessWaits = map[string]endlessWait{
 	"schema registry outage": {
 		rules: hourly(host.LocalRetries()), handle: returning(schemacodec.ErrUnavailable),
 		crowdStops: itsSubscription, crowdReports: "snoozed messages fill the window",
-		shows:   "1 snoozed", // and a stall; see TestRegistryOutageIsAStallAndCostsNoAttempt
+		shows:   "1 snoozed", // a stall is reported too; see TestRegistryOutageIsAStallAndCostsNoAttempt
 		release: (*waitRig).fixCause,
 	},
 	"stored retry in an outage": {

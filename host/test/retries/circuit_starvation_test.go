@@ -17,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
-// newCircuitService uses the memory transport, because hosttest turns the automatic window off.
+// newCircuitService returns a service on the memory transport. The hosttest broker would disable the
+// automatic window.
 func newCircuitService(t *testing.T, source core.Capabilities, opts ...host.Option) (*rig.Service, *memory.Broker, *host.Endpoint) {
 	s, broker := rig.NewService(opts...), memtest.Broker(t)
 	return s, broker, rig.AttachMemory(s.Host, "in", broker, settings.Settings{}.With("orders", source))

@@ -59,7 +59,7 @@ func TestDeadLettersHaveABoundedTypeThatReplaysUpdate(t *testing.T) {
 				l := store.Letters()[0]
 				store.Expect("odd x 256 1", l.Type[:5], len(l.Type), len(l.Message.Headers))
 
-				for _, kind := range []string{"placed", ""} { // a replay that finds no type keeps the last one
+				for _, kind := range []string{"placed", ""} { // if the replayed message has no type, the stored type is kept
 					store.Check(store.EditDeadLetter(t.Context(), l.ID, orderWithHeader("kind", kind).Headers, nil))
 					store.ReplayAll(dlq.ReplayOptions{})
 					store.Expect("done succeeded=0 failed=1 stored=1", store.After(2*time.Second))

@@ -39,7 +39,7 @@ func loopbackQueues() *rig.Queues {
 
 func TestStoredRetriesAreNotBoundByTheWaitingLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const n = 1500 // more than the credit window or a single claim holds
+		const n = 1500 // more retries than fit in the window, or in one claim from the journal
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)
 		for i := range n {
 			q.Put("orders", strconv.Itoa(i))
@@ -303,7 +303,7 @@ func TestParkedRowsDoNotKeepAFiniteRunAlive(t *testing.T) {
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)
 		q.Published = rig.RefuseFor("dead")
 		var batch host.JournalBatch
-		for i := range 100 { // staggered, so that some row is always being retried
+		for i := range 100 { // stagger the messages, so that some row is always being retried
 			batch.Add = append(batch.Add, host.JournalEntry{Copy: host.Copy{To: rig.Dest("in", "dead"), Purpose: pluginapi.PurposeDeadLetter}, Failures: 1, Due: time.Now().Add(time.Duration(i) * time.Second)})
 		}
 		if _, err := j.Write(t.Context(), batch); err != nil {
@@ -325,7 +325,7 @@ func TestPluginRestartDoesNotResendLoopbackCopiesThatTheHostHolds(t *testing.T) 
 			if m.Attempt() == 1 {
 				return host.RetryAfter(time.Second, nil)
 			}
-			time.Sleep(20 * time.Second) // the other copy waits in the queue
+			time.Sleep(20 * time.Second) // meanwhile, the second message's copy waits in the host's queue
 			return nil
 		}, host.WithJournal(j))
 		time.Sleep(2 * time.Second)

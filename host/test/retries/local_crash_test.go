@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// markedJournal keeps in memory the marks with which the host detects messages that crash it. While
-// crashed is set it ignores changes, as if the process had died.
+// markedJournal stores crash marks in memory. The host uses these marks to find a message that crashes it.
+// While the field crashed is set, the journal ignores changes, as if the process had died.
 type markedJournal struct {
 	*journal.Journal
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ func (j *markedJournal) setCrashed(crashed bool) (was bool) {
 	return was
 }
 
-// markAsSuspects sets the marks of a crashed run, in which each given message is one crash short of the limit.
+// markAsSuspects simulates an earlier crash. One more crash will bring each given message to the crash limit.
 func (j *markedJournal) markAsSuspects(payloads ...string) {
 	j.marks["running"] = 1
 	for _, p := range payloads {

@@ -23,10 +23,10 @@ import (
 // stallingJournal lets a test act while one call to the journal is in flight.
 type stallingJournal struct {
 	*journal.Journal
-	stallWrite   atomic.Bool // the next WriteLocal stalls
-	stallKeyLoad atomic.Bool // the next HeldKeys stalls
+	stallWrite   atomic.Bool // if set, the next call of WriteLocal blocks
+	stallKeyLoad atomic.Bool // if set, the next call of HeldKeys blocks
 	stalled      atomic.Bool
-	result       chan error // a value ends the stall: an error fails the call, and nil lets it proceed
+	result       chan error // unblocks the stalled call: an error fails it, and nil lets it proceed
 }
 
 func newStallingJournal(r *rig.Local) *stallingJournal {
@@ -105,7 +105,7 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 2000
 		r := rig.NewLocal(t, rig.AcksOnly(), false)
-		var claims, reads, readsBetweenClaims atomic.Int64 // reads after the last claim do not count
+		var claims, reads, readsBetweenClaims atomic.Int64 // readsBetweenClaims excludes the reads after the last claim
 		r.Wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
 			if c == memjournal.CallClaim {
 				claims.Add(1)

@@ -116,7 +116,7 @@ func TestStoredDeadLetterHoldsItsKeyUntilItIsGone(t *testing.T) {
 				r.Start(handler, rules...)
 				r.Send("a1", "a2")
 				r.After(time.Minute)
-				replay(r) // fails again
+				replay(r) // the replayed message fails again
 				r.After(time.Minute)
 				rig.StopAtOnce(t, r.Service)
 				broken = false

@@ -53,8 +53,8 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	for name, tt := range map[string]struct {
 		drops                    bool
 		rules                    []host.Rule
-		gap                      time.Duration // between new messages
-		leastNew, leastOfRetries int32         // the minimum handler calls while new messages are arriving
+		gap                      time.Duration // the interval between new messages
+		leastNew, leastOfRetries int32         // the minimum handler calls for new messages, and for retries
 	}{
 		"two thirds of the capacity": {true, nil, runTime * 3 / 2, 97, 45},
 		"four workers":               {true, []host.Rule{host.Workers(4)}, runTime * 3 / 8, 90, 45},

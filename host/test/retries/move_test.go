@@ -81,8 +81,8 @@ func (g *movingGroup) begin(limit int) {
 	g.handled.Store(0)
 }
 
-// expectStored waits long enough for a stall to show. It checks that want messages were stored and acked,
-// and that none was handled.
+// expectStored waits long enough for any stall to be reported. It then checks the number of messages that
+// were stored and acked, and that none was handled.
 func (g *movingGroup) expectStored(s *rig.Service, want int) {
 	g.t.Helper()
 	time.Sleep(2 * time.Minute)

@@ -27,13 +27,13 @@ import (
 // scenario runs one row of the settlement table through a real host with an in-process transport.
 // It compares the transport's calls and the host's log with the row's expected steps.
 type scenario struct {
-	row    string // id in core/testdata/rows.tsv
+	row    string // the row's ID in core/testdata/rows.tsv
 	handle func(s *host.Subscription, ran func(payload string), rules ...host.Rule)
 	rules  []host.Rule
 	// Each payload starts with a digit, which is the message's number in the row.
 	payloads []string
 	headers  core.Headers
-	refuse   string        // publishes to this name are refused
+	refuse   string        // the name of a destination that refuses publishes
 	delay    time.Duration // the retry delay, which the table's row calls d
 	window   int           // 0 selects the default
 	ran      []string      // the expected handler calls, in order; "1+2" is a batch
@@ -50,7 +50,7 @@ func numbers(f func(ctx context.Context, m *host.Message[int]) error) func(*host
 	}
 }
 
-// batches registers f as a handler of batches of up to max JSON numbers.
+// batches registers f as a batch handler of JSON numbers, with the given maximum batch size.
 func batches(max int, f func(ms []*host.Message[int]) []error) func(*host.Subscription, func(string), ...host.Rule) {
 	return func(s *host.Subscription, ran func(string), rules ...host.Rule) {
 		host.HandleBatch(s, max, time.Second, func(_ context.Context, ms []*host.Message[int]) []error {
@@ -137,7 +137,7 @@ func keyOf(m core.Message) string {
 	return fmt.Sprintf("%s#%d", m.Payload[:1], n+1)
 }
 
-// watch records the deliveries, verdicts and copies on q. It refuses publishes to the name refuse.
+// watch records the deliveries, verdicts and copies on q. The last argument names a destination that fails.
 func (x *trace) watch(q *rig.Queues, refuse string) {
 	q.Delivered = func(m core.Message) {
 		x.mu.Lock()
@@ -169,7 +169,7 @@ func (x *trace) watch(q *rig.Queues, refuse string) {
 // released records a RELEASE for each delivery without a verdict, because the transport does not see releases.
 func (x *trace) released(q *rig.Queues) {
 	for _, p := range q.Left("orders") {
-		if key := p[:1] + "#1"; !strings.Contains(strings.Join(x.steps[key], " "), "ACK") { // if the original was acked, this message is its copy
+		if key := p[:1] + "#1"; !strings.Contains(strings.Join(x.steps[key], " "), "ACK") { // skip an acked original: p is then its retry copy
 			x.add(key, "RELEASE")
 		}
 	}
