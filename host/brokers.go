@@ -34,7 +34,7 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	b := queue.Broker{Changeable: a.spec.GetChangesQueues(), Err: errEndpointDown}
 	b.Source = stored.Source{Endpoint: a.config.name, Transport: a.spec.GetName(), Searchable: a.spec.GetListsQueues()}
 	var needsSchemas bool
-	if a.supervisor != nil { // nil during Host.Check
+	if a.supervisor != nil { // the supervisor is nil during Host.Check
 		b.Store = a.supervisor.QueueStore()
 		if g := a.supervisor.Current(); g != nil {
 			b.Link, b.Err = g.Link(), nil
@@ -57,7 +57,7 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	return b
 }
 
-// describeSource adds the subscription's details to source, which describes its endpoint.
+// describeSource takes a description of the endpoint, and adds the subscription's details to it.
 func (s *servedSubscription) describeSource(source stored.Source) stored.Source {
 	source.Subscription, source.Address, source.GroupUnknown = s.config.name, s.ownAddress().Name, s.group == nil
 	if s.group != nil {
@@ -156,8 +156,8 @@ func (s *servedSubscription) moveStatus() (open bool, stats *transportpb.Subscri
 	return problem == "" && !state.Ended && s.endpoint.supervisor.Ready(), s.stream.Stats()
 }
 
-// orderKey returns m's key under KeepOrder. It returns "" if the key function fails, and leaves it
-// to the message's first attempt to report that failure.
+// orderKey returns m's key under KeepOrder, or "" if the key function fails. That failure is
+// reported later, on the message's first attempt.
 func (s *servedSubscription) orderKey(m *core.Message) (key string) {
 	switch rules := s.rules(); {
 	case !rules.keepOrder:

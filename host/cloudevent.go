@@ -83,7 +83,7 @@ func (e *Endpoint) CloudEventsPrefix(prefix string) {
 	}
 }
 
-// newEvent turns a message with encoded data into an event. contentType applies if m names none.
+// newEvent wraps a message with encoded data in a CloudEvent. The last argument is the default content type.
 func (dest *boundDestination) newEvent(attributes *CloudEvent, m core.Message, contentType string) (core.Message, error) {
 	e := cloudevent.Event(*attributes)
 	e.DataContentType = cmp.Or(contentTypeOf(m.Headers), contentType)

@@ -137,7 +137,7 @@ func (cs *codecs) find(contentType string) Codec {
 func (cs *codecs) findFor(m *core.Message, contentType string) Codec {
 	c := cs.find(contentType)
 	// Plain JSON and protobuf codecs cannot read a payload with the registry's schema ID prefix.
-	// Other codecs keep their messages, whose payloads may start with the same bytes by chance.
+	// Do not take messages from other codecs: their payloads may start with that prefix by chance.
 	if cs != nil && cs.schemas != nil && (c == nil || isJSONOrProtobuf(contentType)) && cs.schemas.Recognizes(*m) {
 		return cs.schemas.(Codec)
 	}
@@ -180,7 +180,7 @@ func unmarshal[T any](ctx context.Context, c Codec, contentType string, m *core.
 	})
 }
 
-// fill calls decode with the pointer that a codec expects. If T is a pointer, it allocates the target.
+// fill passes its callback the pointer that a codec expects. If T is a pointer type, it allocates the value.
 func fill[T any](into *T, decode func(v any) error) error {
 	t := reflect.TypeFor[T]()
 	if t.Kind() != reflect.Pointer {

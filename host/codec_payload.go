@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
-// The content-type header and the values that the built-in codecs write.
+// These constants are the content-type header's name, and the values that the built-in codecs write.
 const (
 	headerContentType = "content-type"
 	typeProtobuf      = "application/protobuf"
@@ -39,7 +39,7 @@ const (
 
 // formatOf returns the format of a content type, ignoring its parameters.
 func formatOf(contentType string) format {
-	if contentType == typeJSON { // the usual case, without parsing
+	if contentType == typeJSON { // fast path: the usual content type needs no parsing
 		return formatJSON
 	}
 	switch t := cloudevent.MediaType(contentType); {

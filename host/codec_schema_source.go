@@ -68,7 +68,7 @@ func (s *servedSubscription) upstreamEndpoints() (upstream []*attachedEndpoint) 
 	return upstream
 }
 
-// sendsCopiesTo reports whether reader gets the retry copies or dead letters of s.
+// sendsCopiesTo reports whether the given subscription receives the retry copies or dead letters of s.
 func (s *servedSubscription) sendsCopiesTo(reader *servedSubscription) bool {
 	reaches := func(to core.Destination, purpose transportpb.Purpose) bool {
 		return to.Endpoint == reader.endpoint.config.name &&

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxSchemaVersions limits the versions that a subscription remembers. It ignores further ones.
+	// maxSchemaVersions limits how many schema versions a subscription remembers. Later versions are ignored.
 	maxSchemaVersions = 1000
 	// maxSchemaReference is the size in bytes above which a core.SchemaHeader is ignored.
 	maxSchemaReference = 4 << 10
@@ -24,11 +24,11 @@ type versionWatch struct {
 	log *slog.Logger
 
 	mu       sync.RWMutex
-	seen     map[string]bool   // by "subject@version"
-	previous map[string]string // the last new version of each subject
+	seen     map[string]bool   // the versions seen so far, keyed by "subject@version"
+	previous map[string]string // the most recently discovered version of each subject
 }
 
-// newVersionWatch returns nil if s decodes with the writer's schema, or only collects dead letters.
+// newVersionWatch returns a watch for s, or nil if s decodes with the writer's schema or collects dead letters.
 func newVersionWatch(s *servedSubscription) *versionWatch {
 	if s.config.handler.decoded && s.endpoint.run.opts.codecs.transport != nil || s.rules().collectFor != nil {
 		return nil

@@ -37,7 +37,7 @@ func decodeText[T any](contentType string, m *core.Message, into *T) error {
 	})
 }
 
-// encodeText encodes a value for whose type isText is true.
+// encodeText encodes v as text. The type of v must satisfy isText.
 func encodeText(v any, contentType string) (payload []byte, err error) {
 	s := reflect.Indirect(reflect.ValueOf(v))
 	if !s.IsValid() {

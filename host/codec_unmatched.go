@@ -22,7 +22,7 @@ import (
 const maxLoggedMembers = 12
 
 // unmatchedWatch warns once if a struct is decoded from a JSON object that has none of its fields.
-// That is no error to a JSON decoder, but usually means that the value is inside an envelope.
+// A JSON decoder accepts such an object, but it usually means that the value is inside an envelope.
 type unmatchedWatch struct {
 	log     *slog.Logger
 	indexes []int    // the indexes of the struct fields that a decoder can set
@@ -49,7 +49,9 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 		for _, f := range jsonFields(t) {
 			w.names = append(w.names, f.name)
 		}
-	case cs.fetchSchemas() && len(w.indexes) > 0: // plain protobuf decoding rejects unknown members, and a dynamic message has no exported fields
+	case cs.fetchSchemas() && len(w.indexes) > 0:
+		// Only a codec with schemas needs the check, because plain protobuf decoding rejects unknown members.
+		// A dynamic message is skipped, because it has no exported fields.
 		fields := m.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			w.names = append(w.names, fields.Get(i).JSONName(), fields.Get(i).TextName())
@@ -61,8 +63,8 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 	return w
 }
 
-// suspects reports whether a decoded value is empty, and no warning has been logged. It runs for
-// every message, so it must be fast. w may be nil.
+// suspects reports whether a decoded value is empty and the warning has not been logged yet. It runs
+// for every message, so it must be fast. w may be nil.
 func (w *unmatchedWatch) suspects(pointer any) bool {
 	if w == nil || w.warned.Load() {
 		return false

@@ -163,7 +163,7 @@ type Subscription struct {
 	pauseState pauseState
 }
 
-// window bounds unsettled deliveries; zero values are the defaults.
+// window limits a subscription's unsettled deliveries. Zero fields select the defaults.
 type window struct {
 	messages int
 	bytes    int64

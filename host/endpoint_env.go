@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// pluginEnv returns the variables that the user has allowed a plugin to inherit. It ignores those
-// that the plugin itself asks for, or a plugin could grant itself secrets.
+// pluginEnv returns the variables that the user has allowed a plugin to inherit. It ignores the plugin's
+// own requests for variables, so that a plugin cannot grant itself access to secrets.
 func pluginEnv(p Plugin, settings []byte) []string {
 	return slices.Concat(p.Env, fallback.For(p.Name).Env(settings))
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// attachedEndpoint is what startup has learned about an endpoint, and the parts that run it.
+// attachedEndpoint holds an endpoint's startup results and its runtime components.
 type attachedEndpoint struct {
 	run    *run
 	config *Endpoint
@@ -32,24 +32,24 @@ type attachedEndpoint struct {
 	// These fields are set during startup, before other goroutines read them.
 	created               time.Time
 	settings              []byte
-	sharesJournalServer   bool // the journal's database server is also its broker
+	sharesJournalServer   bool // the endpoint's broker is the database server that holds the journal
 	spec                  *transportpb.DescribeResponse
-	eventPrefix           string             // starts the header names of a binary CloudEvent
+	eventPrefix           string             // the prefix of the header names in a binary CloudEvent
 	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it
 	configured, inspected bool
 	usage                 usage
-	targetReports         []*transportpb.TargetReport // the plugin's report on each destination in usage
+	targetReports         []*transportpb.TargetReport // the plugin's report on each destination declared at startup
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          frame.OptionCache           // message options that passed publishSchema
 
-	supervisor    *endpoint.Supervisor // supervisor and window are nil until build runs
+	supervisor    *endpoint.Supervisor // supervisor and window are nil until the method build has run
 	window        *publish.Window
 	requests      requestLimiter
 	trends        endpointTrends
 	dynamicRoutes routeCache // routes to destinations that are first named at run time
 }
 
-// servedSubscription is what startup has learned about a subscription, and the parts that run it.
+// servedSubscription holds a subscription's startup results and its runtime components.
 type servedSubscription struct {
 	config   *Subscription
 	endpoint *attachedEndpoint
@@ -59,8 +59,8 @@ type servedSubscription struct {
 	hasStartupError bool // if set, profiles may be empty
 	profiles        []core.Capabilities
 	profileNames    []string // the transport's labels for the profiles, if any
-	queues          []string // the transport's IDs of the queues that it reads
-	group           *string  // nil if the plugin does not report groups
+	queues          []string // the transport's IDs of the queues that the subscription reads
+	group           *string  // the consumer group; nil if the plugin does not report groups
 	temporary       bool     // the subscription does not outlive the host; see pluginapi.RegistrationReport
 	sharedQueue     bool     // the source has no fan-out, so all readers share one queue
 	policy          core.Policy
@@ -78,7 +78,7 @@ type servedSubscription struct {
 	versions       *versionWatch
 
 	consumer            *engine.Consumer
-	stream              *endpoint.Subscription // keeps consumer attached to the plugin
+	stream              *endpoint.Subscription // connects the consumer to the plugin, also after a restart
 	hooks               *hooks                 // nil without AfterSettle and OnFinalFailure
 	endedBeforeShutdown atomic.Bool            // the subscription had reached its end when shutdown began
 }

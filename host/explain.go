@@ -104,8 +104,8 @@ func (s *servedSubscription) describeComputedRetries(t *core.Table) {
 	}
 }
 
-// appendWarnings appends to known the findings that concern this subscription, without
-// duplicates.
+// appendWarnings appends this subscription's findings from the first list to the second list,
+// skipping duplicates.
 func (s *servedSubscription) appendWarnings(found []Finding, known []core.Finding) []core.Finding {
 	for _, f := range found {
 		w := core.Finding{Warning: f.Warning, Option: f.Option, Message: f.Message, Fix: f.Fix}

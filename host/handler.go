@@ -42,15 +42,15 @@ func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	reg.runner = &runner[T]{outcomeMapper: reg.outcomeMapper(s), handler: f}
 }
 
-// secondHandlerHint is the fix for a topic with two subscriptions or handlers. A second group needs
-// its own endpoint, because the journal identifies a subscription by its endpoint and name.
+// secondHandlerHint is the fix suggested when a topic has two subscriptions or handlers. A second group
+// needs its own endpoint, because the journal identifies a subscription by its endpoint and name.
 const secondHandlerHint = "to read it in two groups, call Host.Endpoint again with another name, and subscribe once on each endpoint; " +
 	"to give each type of message its own handler, use HandleTypes"
 
 // registration is a handler with its rules.
 type registration struct {
 	location   location
-	funcName   string // Handle, HandleTypes, HandleReply or HandleBatch
+	funcName   string // the registering function: Handle, HandleTypes, HandleReply or HandleBatch
 	ownRules   []Rule // the handler's rules, without defaults
 	rules      ruleSet
 	nilHandler bool // the handler is nil, which is valid only with the Forward rule
@@ -60,7 +60,7 @@ type registration struct {
 
 	mu       sync.Mutex
 	prepared bool
-	findings []Finding // cached result of prepare
+	findings []Finding // the cached result of the method prepare
 }
 
 func (reg *registration) outcomeMapper(s *Subscription) outcomeMapper {

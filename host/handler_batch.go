@@ -71,7 +71,7 @@ type batcher[T any] struct {
 	max       int
 	wait      time.Duration
 	handler   func(ctx context.Context, ms []*Message[T]) []error
-	slicePool sync.Pool // of *[]*Message[T]
+	slicePool sync.Pool // holds values of type *[]*Message[T]
 }
 
 func (b *batcher[T]) prepare() []Finding { return b.checkContentType(supportsFormat[T]) }
@@ -118,7 +118,7 @@ func (b *batcher[T]) handleAll(ctx context.Context, ds []*settlement.Delivery, r
 		ms = append(ms, m)
 	}
 	if !b.call(ctx, ds, ms[:len(ms):len(ms)], result, &outcomes) {
-		return outcomes // after a panic, user code may still refer to the messages
+		return outcomes // do not reuse the messages: after a panic, user code may still refer to them
 	}
 	for _, d := range ds { // iterate over ds, because the handler may have changed ms
 		b.release(d.Value.(*Message[T]))
@@ -146,7 +146,7 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 			m := d.Value.(*Message[T])
 			if returned || e != nil {
 				m.e.undoUnlessAcked(&result[i])
-			} else { // runtime.Goexit; exitedAll sets the outcomes
+			} else { // the handler called runtime.Goexit; exitedAll will set the outcomes
 				m.e.runUndo(dispatch.ErrExited)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
-// inboxBatcher passes batches to an inboxRunner, and is its inboxHandler.
+// inboxBatcher runs a batch handler in inbox transactions. It implements inboxHandler.
 type inboxBatcher[T any] struct{ *batcher[T] }
 
 func newInboxBatch[T any](plain *batcher[T]) *dispatch.Batch {

@@ -82,8 +82,8 @@ func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {
 	return err
 }
 
-// schemaOf returns m's [core.SchemaHeader], if m's value is to be decoded with that schema. A
-// structured CloudEvent is not, because its schema describes only the envelope.
+// schemaOf returns m's [core.SchemaHeader] if that schema is needed to decode m's value. It returns
+// false for a structured CloudEvent, whose schema describes only the envelope.
 func (r *runner[T]) schemaOf(m *core.Message, c *content) (reference string, ok bool) {
 	if r.codecs == nil || r.codecs.transport == nil || isRaw[T]() || c.isStructured() {
 		return "", false

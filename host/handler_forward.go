@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Publish purposes, as the uint8 values that the engine uses.
+// These constants are the publish purposes, converted to the uint8 values that the engine uses.
 const (
 	purposeApplication = uint8(transportpb.Purpose_PURPOSE_APPLICATION)
 	purposeReply       = uint8(transportpb.Purpose_PURPOSE_REPLY)
@@ -73,8 +73,8 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 	return publishes, nil
 }
 
-// forwardsSchema reports whether e's [core.SchemaHeader] is still valid in a forward. The payload must
-// be the same, and only the endpoint that it came from can look the schema up.
+// forwardsSchema reports whether a forwarded message may keep e's [core.SchemaHeader]. The payload must
+// be unchanged and go to the same endpoint, because no other endpoint can look up the schema.
 func (om *outcomeMapper) forwardsSchema(e *envelope, to core.Destination) bool {
 	return !e.hasReplaced && !e.content.isStructured() && om.served.schemaSource.isAt(to.Endpoint)
 }
@@ -123,7 +123,7 @@ const (
 )
 
 // These headers identify the SNS notification that a message came in. Forward removes them too,
-// because the forward is another message, and may have no room for them.
+// because the forwarded message is a new one, and its destination may limit the number of headers.
 const (
 	headerNotificationID    = "sns-message-id"
 	headerNotificationTopic = "sns-topic-arn"

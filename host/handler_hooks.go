@@ -31,12 +31,12 @@ type hooks struct {
 	cancel         context.CancelFunc
 
 	mu      sync.Mutex
-	queue   []hookCall // pending calls start at head
+	queue   []hookCall // pending calls; the first is at the index in the field head
 	head    int
 	running bool          // the worker goroutine is running
-	idle    chan struct{} // closed when the queue is empty; nil unless drain is waiting
-	closed  bool          // drain has finished, so no more calls run
-	missed  int           // calls that arrived after drain
+	idle    chan struct{} // closed when the queue empties; nil unless the method drain is waiting
+	closed  bool          // set once the method drain has finished; no more calls run
+	missed  int           // the number of calls that arrived after the queue was closed
 }
 
 type hookCall struct {

@@ -18,10 +18,10 @@ type inboxMember struct {
 	received  core.Message // the message as received, before any handler call
 	content   *content
 	marks     [][]byte
-	e         *envelope // nil after a handler call, until the message is decoded again
+	e         *envelope // the decoded message; nil after a handler call, until it is decoded again
 	conflicts int       // how often a transaction with only this message failed with a conflict
 	result    settlement.HandlerResult
-	finished  bool // result is set
+	finished  bool // the member has its final result
 }
 
 func (m *inboxMember) finish(result settlement.HandlerResult) { m.result, m.finished = result, true }
@@ -106,9 +106,9 @@ func (r inboxRunner) finishAll(ctx context.Context, group []*inboxMember) {
 }
 
 // finishGroup gives each member an outcome, unless the database fails or ctx ends. After a
-// rollback, it runs the members that have no outcome yet in two halves. That finds a message that
-// breaks its whole batch, and apart from conflicts no message runs more than 1 + log2(n) times,
-// rounded up.
+// rollback, it splits the unfinished members into two halves and runs each separately. This isolates
+// a message that fails its whole batch. Apart from conflicts, no message runs more than
+// 1 + ceil(log2(n)) times.
 func (r inboxRunner) finishGroup(ctx context.Context, group []*inboxMember) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -30,7 +30,7 @@ type inboxBlame int
 
 const (
 	blameMessage    inboxBlame = iota // the message or its handler failed, which uses an attempt
-	blameDatabase                     // an outage, which all messages wait out
+	blameDatabase                     // the database is down, so all messages wait for it
 	blameLock                         // another transaction has locked the message's mark; only this message waits
 	blameDisconnect                   // the connection was lost; the message waits, up to maxDisconnects times
 	blameConflict                     // a conflict or deadlock; the message runs again at once, up to maxConflicts times
@@ -62,8 +62,8 @@ func blameInbox(err error, stage inboxStage) inboxBlame {
 	return blameMessage
 }
 
-// failGroup handles a failure that any member may have caused. A message is blamed only if it was
-// alone in its transaction. failGroup returns err if that is a database outage, and otherwise nil.
+// failGroup handles a failure that any member may have caused. The failure counts against a message only
+// if it was alone in the transaction. failGroup returns err for a database outage, and otherwise nil.
 func (r inboxRunner) failGroup(ctx context.Context, group []*inboxMember, blame inboxBlame, err error) error {
 	m := group[0]
 	switch {
@@ -85,7 +85,7 @@ func (r inboxRunner) failGroup(ctx context.Context, group []*inboxMember, blame 
 	return nil
 }
 
-// failMember sets the result of a message that caused err itself.
+// failMember sets the result of a member that is known to have caused err.
 func (r inboxRunner) failMember(ctx context.Context, m *inboxMember, err error) {
 	r.served.inbox.disconnects.reset(m.marks[0])
 	if errors.Is(err, errNoResult) { // bypass the OnError rules, which could ack or drop the message

@@ -24,12 +24,12 @@ func (om *outcomeMapper) gaveUpMark(d *settlement.Delivery) []byte {
 	return append(fmt.Appendf(nil, "%q %q gave up %x ", om.subscription.endpoint.name, om.subscription.name, d.Identity), d.Message.Payload...)
 }
 
-// markGivenUp commits the gaveUpMark of a message that is about to be given up with the outcome o.
-// It fails only if the message must wait for the database.
+// markGivenUp records in the inbox that a message is about to be dead-lettered, dropped or skipped.
+// It returns an error only if the message must wait for the database.
 func (om *outcomeMapper) markGivenUp(ctx context.Context, d *settlement.Delivery, o core.Outcome) error {
 	retried := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
 	mark := om.gaveUpMark(d)
-	if mark == nil || o.Cause == core.CauseUndecodable && !retried { // a redelivery of an undecodable message cannot run anyway
+	if mark == nil || o.Cause == core.CauseUndecodable && !retried { // an undecodable message needs no mark: its redelivery cannot run either
 		return nil
 	}
 	return om.commitMark(ctx, mark)

@@ -74,7 +74,7 @@ func withoutDuplicates(group []*inboxMember, tx shared.InboxTx) (fresh []*inboxM
 		duplicate := false
 		for _, mark := range m.marks {
 			duplicate = duplicate || seen[string(mark)] || tx.Found(mark)
-			if len(group) > 1 { // skip this copy for a single message, because a mark may contain a whole payload
+			if len(group) > 1 { // a single message needs no map entry, which could copy its whole payload
 				seen[string(mark)] = true
 			}
 		}

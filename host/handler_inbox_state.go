@@ -14,13 +14,13 @@ import (
 	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
-// maxDisconnected limits the entries of a disconnectCounts. An entry is never deleted if its
-// message is not redelivered here, for example after a rebalance.
+// maxDisconnected limits the size of a disconnectCounts. Otherwise it would keep growing, because an
+// entry stays if its message is redelivered to another replica, for example after a rebalance.
 const maxDisconnected = 4096
 
-// inboxState is what the inbox transactions of a subscription share. The zero value is ready to use.
+// inboxState is the state shared by a subscription's inbox transactions. The zero value is ready to use.
 type inboxState struct {
-	duplicates  atomic.Uint64 // skipped messages
+	duplicates  atomic.Uint64 // the number of messages skipped as duplicates
 	disconnects disconnectCounts
 
 	splitLog, lockLog, disconnectLog, conflictLog loglimit.Limiter
@@ -36,8 +36,8 @@ func (r inboxRunner) warn(ctx context.Context, log *loglimit.Limiter, text strin
 	}
 }
 
-// disconnectCounts counts the lost connections of inbox transactions, by the hash of their mark.
-// The zero value is ready to use.
+// disconnectCounts counts how often each message's inbox transaction lost its connection. It is keyed by
+// the hash of the message's inbox mark. The zero value is ready to use.
 type disconnectCounts struct {
 	mu     sync.Mutex
 	counts map[[sha256.Size]byte]int

@@ -31,7 +31,7 @@ var errOtherFailed = errors.New("the inbox transaction was rolled back, because 
 // transact runs a group in one transaction. It returns an error only for an outage. Otherwise the
 // caller must run again any members that still have no result.
 func (r inboxRunner) transact(ctx context.Context, group []*inboxMember) error {
-	gaveUp := r.gaveUpMark(group[0].delivery) // nil in a batch, which cannot have KeepOrder
+	gaveUp := r.gaveUpMark(group[0].delivery) // nil for a batch, because batches cannot use KeepOrder
 	tx, err := r.beginInbox(ctx, sortedMarks(group), gaveUp)
 	if err != nil {
 		return r.failGroup(ctx, group, blameInbox(err, beforeHandler), err)
@@ -129,8 +129,8 @@ func (r inboxRunner) callAndCommit(ctx context.Context, tx shared.InboxTx, membe
 	return errOtherFailed
 }
 
-// isDeliberate reports whether a result is a success or an explicit outcome. A batch without any
-// such result may have failed because of a single message.
+// isDeliberate reports whether err is nil or an explicit outcome, such as Drop. If a batch has no such
+// result, one bad message may have made all the others fail.
 func isDeliberate(err error) bool {
 	explicit, _ := outcomeIn(err)
 	return err == nil || explicit != nil
@@ -224,8 +224,8 @@ func (e *envelope) savepoint(ctx context.Context) (undo func(), err error) {
 	return e.inbox.Savepoint(ctx)
 }
 
-// retireMessages ends the handling of a call's messages. They are not pooled, because user code
-// may still refer to them after a panic.
+// retireMessages releases the members' messages after a handler call. It does not pool them, because
+// user code may still refer to them after a panic.
 func retireMessages(members []*inboxMember, rollback error) {
 	for _, m := range members {
 		if m.finished {

@@ -114,8 +114,8 @@ func (om *outcomeMapper) isDeclared(to core.Destination) bool {
 	return om.served != nil && om.served.endpoint.run.targetReport(to, transportpb.Purpose_PURPOSE_APPLICATION) != nil
 }
 
-// awaited returns the destination that a message waits for after a failed publish. The name is left
-// empty unless it was declared at startup; see settlement.HandlerResult.Awaits.
+// awaited returns the destination that a message waits for after a failed publish. It clears the
+// destination's name unless that was declared at startup; see settlement.HandlerResult.Awaits.
 func (om *outcomeMapper) awaited(to core.Destination) *core.Destination {
 	if !om.isDeclared(to) {
 		to.Name = ""
@@ -136,7 +136,7 @@ func (om *outcomeMapper) undecodable(d *settlement.Delivery, err error) settleme
 	return om.applyBackoff(d, om.rules.onUndecodable.handlerResult(core.CauseUndecodable, guard.Printable(err)))
 }
 
-// exited returns the outcome of runtime.Goexit in a handler.
+// exited returns the outcome for a handler that called runtime.Goexit.
 func (om *outcomeMapper) exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult {
 	return om.panicked(ctx, d, &PanicError{Value: dispatch.ErrExited})
 }

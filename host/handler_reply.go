@@ -108,8 +108,8 @@ func encodeReply[T any](cs *codecs, topic string, v any, contentType string) (co
 	return m, nil
 }
 
-// destination returns where to send the reply, or zero to discard it. named reports
-// that the destination comes from the reply-to header.
+// destination returns where to send the reply, or zero to discard it. The second result reports
+// whether the destination comes from the reply-to header.
 func (r *replier) destination(om *outcomeMapper, e *envelope) (to core.Destination, named bool) {
 	if name, ok := lookupHeader(e.headers(), headerReplyTo); ok && name != "" {
 		on := om.subscription.endpoint

@@ -33,7 +33,7 @@ type runner[T any] struct {
 	handler      Handler[T]
 	formatChecks []func(format) bool // format checks for types other than T, such as the reply type
 	next         Next                // the chain around the handler; nil without middleware or a tracer
-	pool         sync.Pool           // of *Message[T]
+	pool         sync.Pool           // holds values of type *Message[T]
 	unmatched    *unmatchedWatch     // nil unless T is a struct with JSON fields
 }
 
@@ -52,7 +52,7 @@ func (r *runner[T]) prepare() []Finding {
 
 func (r *runner[T]) setChain(next Next) { r.next = next }
 
-// newChain wraps end in the middleware and the tracer. It returns nil if there are none.
+// newChain wraps its argument in the middleware and the tracer. It returns nil if there are none.
 func (om *outcomeMapper) newChain(end Next) (next Next, found []Finding) {
 	if len(om.rules.middleware) > 0 {
 		next, found = buildChain(om.rules.middleware, end)
@@ -175,15 +175,15 @@ func (r *runner[T]) release(m *Message[T]) {
 	r.pool.Put(m)
 }
 
-// call is decodeAndRun with handling for panics and runtime.Goexit, which can also come
-// from a codec. result must be empty.
+// call runs decodeAndRun, and handles a panic or runtime.Goexit in the handler or a codec.
+// The argument result must be empty.
 func (r *runner[T]) call(ctx context.Context, m *Message[T], result *settlement.HandlerResult) {
 	returned := false
 	defer func() {
 		if v := recover(); v != nil {
 			*result = r.panicked(ctx, m.e.delivery, newPanicError(v))
 		} else if !returned {
-			result.Outcome.Kind, result.Err = core.OutcomeRetry, dispatch.ErrExited // read only by undoUnlessAcked
+			result.Outcome.Kind, result.Err = core.OutcomeRetry, dispatch.ErrExited // this result only tells undoUnlessAcked that there was no ack
 		}
 		m.e.undoUnlessAcked(result)
 	}()

@@ -73,9 +73,9 @@ func resolveSchedules(buffered []settlement.Publish) []settlement.Publish {
 	return resolved
 }
 
-// beginAck is fillAck for a handler without the inbox. It also starts to store the messages that have a
-// schedule name; if there are any, the caller must pass the result to finishAck. They are stored at once,
-// because a cancellation could not find them while they waited with the delivery's other publishes.
+// beginAck calls fillAck for a handler without the inbox, and starts to store any messages that have a
+// schedule name. If it returns non-nil, the caller must call finishAck. Named messages are stored at once,
+// because CancelScheduled could not find them while they waited with the delivery's other publishes.
 func (om *outcomeMapper) beginAck(ctx context.Context, e *envelope, result *settlement.HandlerResult) *schedule.Pending {
 	om.fillAck(e, result)
 	if e.buffer.Load() == nil {

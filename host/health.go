@@ -151,7 +151,7 @@ type FailingDestination struct {
 	Reason  string    `json:"reason"` // the latest error
 	Since   time.Time `json:"since"`
 	Waiting int       `json:"waiting"` // publishes that wait for it in memory
-	// OutboxID names the message that the rest of its outbox waits behind, such as "outbox-17".
+	// OutboxID names the message that blocks this destination's outbox, such as "outbox-17".
 	// The longshore retries commands and the admin API take this ID.
 	OutboxID string `json:"outbox_id,omitempty"`
 }
@@ -197,8 +197,8 @@ type SubscriptionHealth struct {
 	// stopping. It is empty otherwise.
 	Reason   string   `json:"reason,omitempty"`
 	Counters Counters `json:"counters"`
-	// Problem is the Kind of the worst of [Health.Problems] that holds up this replica's
-	// subscription, if one does.
+	// Problem is the Kind of the worst entry in [Health.Problems] that holds up the subscription on this
+	// replica. It is empty if there is none.
 	Problem string `json:"problem,omitempty"`
 	// Hooks counts queued and running AfterSettle and OnFinalFailure calls.
 	Hooks int `json:"hooks"`

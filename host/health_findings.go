@@ -15,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
-// How long after its latest event a problem stays listed.
+// These constants set how long a problem stays listed after its latest event.
 const (
-	lossListed  = time.Hour // so that the person who is paged still finds it
+	lossListed  = time.Hour // long enough for the person who is paged to still see it
 	eventListed = 10 * time.Minute
 )
 
@@ -90,8 +90,8 @@ func (f *finder) findInSources() {
 	}
 }
 
-// findInRetries adds findings for a subscription's waiting retries. If they wait to publish to an
-// endpoint, it reports only that, because it also explains any blocked keys and overdue messages.
+// findInRetries adds findings for a subscription's waiting retries. Retries that wait to publish to an
+// endpoint get a single finding, because that wait also explains any blocked keys and overdue messages.
 func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delays *engine.Delays) {
 	found := diagnosis.Finding{Endpoint: at.Endpoint, Subscription: at.Name}
 	if f.run.opts.journal.StoresLocalRetries() {
@@ -109,8 +109,8 @@ func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delay
 	}
 }
 
-// findOverdue adds a finding if due has passed. due is the earliest due time among the stored
-// messages of a subscription or an endpoint.
+// findOverdue adds a finding if stored messages are overdue. The argument due is the earliest due time
+// among the stored messages of a subscription or an endpoint.
 func (f *finder) findOverdue(at core.Destination, due time.Time) {
 	if !due.IsZero() && due.Before(time.Now()) {
 		f.add(diagnosis.Finding{Kind: diagnosis.Overdue, Endpoint: at.Endpoint, Subscription: at.Name, Since: due, Messages: diagnosis.InRetries})
@@ -201,7 +201,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	if h.State == SubscriptionTripped {
 		add(diagnosis.Finding{Kind: diagnosis.CircuitOpen, Error: failures.Error})
 	}
-	final := failing && failures.Detail == "" // the failed messages are not retried
+	final := failing && failures.Detail == "" // true if the failed messages are not retried
 	if n, since := s.trends.dropped.Update(h.Counters.Dropped-min(h.Counters.Lost, h.Counters.Dropped), eventListed); n > 0 {
 		discarded := diagnosis.Finding{Kind: diagnosis.Discarded, Since: since, Count: n}
 		if final { // report the failures and the discarded messages as one problem
@@ -227,7 +227,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	}
 }
 
-// findInMessages adds what has happened to a subscription's messages.
+// findInMessages adds findings about what has happened to a subscription's messages.
 func (f *finder) findInMessages(s *servedSubscription, h *SubscriptionHealth, e *EndpointHealth) {
 	add := func(finding diagnosis.Finding) {
 		finding.Endpoint, finding.Subscription = e.Name, h.Name

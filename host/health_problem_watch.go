@@ -19,7 +19,7 @@ type problemWatch struct {
 	sample  stall.Sample // the latest sample of waiting work
 	memory  diagnosis.Memory
 	result  diagnosis.Result // the latest diagnosis
-	log     diagnosis.Log    // only sampleProblems uses it, without the lock
+	log     diagnosis.Log    // logs when problems begin and end; used only by sampleProblems, without mu
 	sampled chan struct{}    // wakes shareProblems; capacity 1
 }
 
@@ -41,7 +41,7 @@ func (r *run) sampleProblems(waits []stall.Wait) {
 	}
 	r.problems.mu.Unlock()
 
-	r.host.Health() // Health diagnoses the new sample, which must happen even if the application never calls it
+	r.host.Health() // call Health to diagnose the new sample, because the application may never call it
 	samples, result := r.problems.latest()
 	samples.LogChanges(r.log, earlier)
 	if r.serving() { // do not log problems as beginning or ending during shutdown
@@ -64,14 +64,14 @@ func (r *run) shareProblems() {
 		case <-r.problems.sampled:
 			_, result := r.problems.latest()
 			r.durable.ShareProblems(diagnosis.Encode(result.Causes))
-			r.durable.Sources().Wake() // update the record of sources, because an unshared journal has no heartbeat to do so
+			r.durable.Sources().Wake() // refresh the journal's list of sources; an unshared journal has no heartbeat to trigger that
 		case <-r.lifetime.Done():
 			return
 		}
 	}
 }
 
-// diagnose completes the snapshot of a serving host.
+// diagnose adds the current problems to the health snapshot of a serving host.
 func (r *run) diagnose(h *Health, stored *durable.Status) {
 	facts := diagnosis.Facts{Serving: r.serving(), Inbox: r.subscriptions((*servedSubscription).hasInbox)}
 	facts.Replica, facts.Others = stored.Reports()
@@ -99,7 +99,7 @@ func (r *run) diagnose(h *Health, stored *durable.Status) {
 	}
 }
 
-// addLifecycleProblem explains why a host that has started or stopped is not ready.
+// addLifecycleProblem adds a problem that says why a starting, stopping or stopped host is not ready.
 func (h *Health) addLifecycleProblem() {
 	f := diagnosis.Finding{Kind: diagnosis.Stopping, Since: h.Since, Error: h.Reason, Critical: h.Reason != ""}
 	if h.State == StateStarting {

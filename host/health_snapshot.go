@@ -70,7 +70,7 @@ func (r *run) retryProblem(journalErr error) string {
 	return ""
 }
 
-// retryBlockage returns why the subscription has no room for more retries, if it has none.
+// retryBlockage returns why the subscription has no room for more retries, or zero if it has room.
 func (s *servedSubscription) retryBlockage() stall.Blockage {
 	if waiting := s.endpoint.run.durable.Copies(); waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
 		return copies.Full
@@ -78,7 +78,7 @@ func (s *servedSubscription) retryBlockage() stall.Blockage {
 	return s.fullReason(s.consumer.Waiting())
 }
 
-// fullReason returns why waiting messages keep new messages from arriving, if they do.
+// fullReason returns why waiting messages block new deliveries, or zero if they do not.
 func (s *servedSubscription) fullReason(waiting dispatch.Waiting) stall.Blockage {
 	switch {
 	case waiting.Full.Reason != "":

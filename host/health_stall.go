@@ -12,20 +12,20 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// How long after its last refused publish a destination still counts as holding up work.
+// These constants set how long a destination counts as blocking work after its last refused publish.
 const (
-	// stillTried exceeds the delay between the tries of a snoozed handler, but is too short for a
-	// single refusal to count as a stall.
+	// stillTried is longer than the interval between the tries of a snoozed handler. It is short enough
+	// that a single refusal is not reported as a stall.
 	stillTried = 45 * time.Second
-	// copyStillTried applies to a refused retry copy or dead letter. It exceeds the minute for
-	// which the original is then requeued.
+	// copyStillTried applies to a refused retry copy or dead letter. It is longer than the one-minute
+	// delay with which the original is then requeued.
 	copyStillTried = 75 * time.Second
 )
 
 // endpointSampler finds the waiting work of an endpoint and its subscriptions.
 type endpointSampler struct {
 	*attachedEndpoint
-	failures uint64 // publishes that were not confirmed
+	failures uint64 // the number of refused or unknown publishes at the last sample
 	failedAt time.Time
 }
 
@@ -55,8 +55,8 @@ func (r *run) watchStalls() {
 	}
 }
 
-// sample returns the endpoint's waiting work. parked means that the journal has parked messages,
-// which are tried only every few minutes.
+// sample returns the endpoint's waiting work. The argument reports whether the journal has parked
+// messages, which are retried only every few minutes.
 func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	st, counts := a.supervisor.Status(), a.window.Counts()
 	if n := counts.Refused + counts.Unknown; n != a.failures {
@@ -66,8 +66,8 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	for _, s := range a.subs {
 		waits = append(waits, s.sample(up)...)
 	}
-	// A lost connection returns the waiting messages to the broker. Their destination must still
-	// count as stalled.
+	// A lost connection returns the waiting messages to the broker, so nothing tries their destination.
+	// It must still count as stalled.
 	failing := a.sampleDestinations(parked || !up)
 	waits = append(waits, failing...)
 	if !up {
@@ -82,8 +82,8 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	return waits
 }
 
-// sampleDestinations returns a stall.Wait for each failing destination that holds up work. Set untried if
-// work may be waiting without being tried; destinations with no recent failure then count too.
+// sampleDestinations returns a stall.Wait for each failing destination that holds up work. Pass true if
+// work may be waiting without any publish attempts. Destinations with no recent failure then count too.
 func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) {
 	for _, f := range a.window.Failing() {
 		reason, tried := "publishes keep failing", stillTried
@@ -127,7 +127,7 @@ func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Count
 	}}
 }
 
-// sample returns the subscription's waiting work. up says whether its endpoint is up.
+// sample returns the subscription's waiting work. The argument reports whether its endpoint is up.
 func (s *servedSubscription) sample(up bool) (waits []stall.Wait) {
 	a, state := s.endpoint, s.consumer.State()
 	place := stall.Place{Endpoint: a.config.name, Subscription: s.config.name}

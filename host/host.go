@@ -34,9 +34,9 @@ type Host struct {
 	state      State // reported by Health
 	since      time.Time
 	reason     string
-	cause      error // the error behind reason
+	cause      error // the error that the field reason describes
 	shutdownAt time.Time
-	builtRun   *run // read by Health; nil until startup has built the engine
+	builtRun   *run // the run that Health reports on; nil until startup has built the engine
 
 	link    linkState
 	changed broadcast // notified when readiness may have changed

@@ -21,12 +21,12 @@ var _ hostlink.Host = internals{}
 // internals implements [hostlink.Host], which documents its methods.
 type internals struct{ host *Host }
 
-// linkState is the part of a host that only internals sets or reads.
+// linkState holds the host's state for tools and test kits, which reach it through the type internals.
 type linkState struct {
 	skipsDestinationCheck bool
 	runner                hostlink.Runner
 
-	// The host's mutex guards these.
+	// The host's mutex guards the following fields.
 	onRun   func(hostlink.Parts)
 	checked hostlink.Checked
 }
@@ -76,7 +76,7 @@ func (i internals) Plugin(endpoint string) process.Generation {
 	return nil
 }
 
-// recordCheck keeps the result of prepare for Checked.
+// recordCheck saves the results of the startup checks, for internals.Checked to return.
 func (r *run) recordCheck(isValid bool) {
 	checked := hostlink.Checked{View: probe.View{}}
 	for _, a := range r.endpoints {
@@ -90,7 +90,7 @@ func (r *run) recordCheck(isValid bool) {
 	r.host.link.checked = checked
 }
 
-// view describes the endpoint to a tool.
+// view returns a description of the endpoint for the operator tools.
 func (a *attachedEndpoint) view(isValid bool) probe.Endpoint {
 	e := probe.Endpoint{Description: a.spec}
 	for _, s := range a.config.subs {

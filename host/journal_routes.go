@@ -18,7 +18,7 @@ import (
 // time before it asks that plugin again.
 const storedRouteTimeout = 5 * time.Second
 
-// storedRoutes finds the routes and the readers of copies that come from the journal.
+// storedRoutes looks up the route of each retry copy in the journal, and the subscription that reads it.
 type storedRoutes struct {
 	*topology
 	cache        routeCache           // destinations that were unknown at startup
@@ -51,7 +51,7 @@ func (s *storedRoutes) readerOf(record *copies.Record) copies.Reader {
 type copyReader struct {
 	sub                      *servedSubscription
 	polled                   bool
-	ownReceived, allReceived uint64 // deliveries counted at the last poll, for sub and for its whole endpoint
+	ownReceived, allReceived uint64 // delivery counts at the last poll, for the subscription and for its endpoint
 }
 
 func (c *copyReader) Name() string { return c.sub.config.name }

@@ -52,8 +52,8 @@ func (r *run) chooseMemory(ctx context.Context) []Finding {
 	}}
 }
 
-// losesUnread reports whether reading less could lose messages. The budget then leaves the
-// subscription's window and stored retries alone.
+// losesUnread reports whether the source could lose messages if the host read more slowly. If so, the
+// memory budget does not limit the subscription's window or stored retries.
 func (s *servedSubscription) losesUnread() bool {
 	return s.dropsOverflow() || slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return !hasAcks(c) })
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/text/framed"
 )
 
-// content is what the host learns about a message before it decodes the value. It is nil unless the
-// subscription routes by type or reads CloudEvents. It shares no memory with the delivery.
+// content holds a message's type and CloudEvent, which are read before its value is decoded. It is nil
+// unless the subscription routes by type or reads CloudEvents. It shares no memory with the delivery.
 type content struct {
 	typeName string
 	event    *cloudevent.Event // nil without the CloudEvents rule

@@ -43,16 +43,16 @@ type envelope struct {
 
 	// replaced holds the payloads from Replace or ReplaceAll.
 	replaced    [][]byte
-	newHeaders  *core.Headers // set by ReplaceHeaders; a pointer is smaller than a slice
+	newHeaders  *core.Headers // set by ReplaceHeaders; a pointer keeps the envelope smaller than a slice would
 	reply       any           // what the handler of HandleReply returned
 	undo        []func(error)
 	buffer      atomic.Pointer[publishBuffer] // nil until PublishWith is called
 	guard       *nextGuard                    // nil without middleware
 	inbox       shared.InboxTx                // nil without the Inbox rule
 	batch       []*settlement.Delivery        // nil outside a batch
-	index       int                           // position in its batch
-	hasReplaced bool                          // replaced is set
-	hasReply    bool                          // reply is set
+	index       int                           // the message's position in its batch
+	hasReplaced bool                          // Replace or ReplaceAll was called
+	hasReply    bool                          // the handler has returned a reply
 	cloned      bool                          // created by Message.Clone
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
-// meterPanicLogInterval is the minimum interval between logs of meter panics, which may occur
-// for every message.
+// meterPanicLogInterval is the minimum interval between log records about meter panics. A meter may
+// panic for every message.
 const meterPanicLogInterval = time.Minute
 
 // guardedMeter shields the engine's goroutines from a meter's panics.

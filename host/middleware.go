@@ -15,7 +15,7 @@ import (
 // that of a [Handler].
 type Next func(ctx context.Context, m Incoming) error
 
-// errWrongMessage is returned by next if middleware substitutes another message.
+// errWrongMessage is the error for middleware that calls next() with a different message.
 var errWrongMessage = errors.New("middleware called next with a different message; pass the message it received")
 
 // Middleware wraps the handler with ms, the first outermost. Each function in ms is

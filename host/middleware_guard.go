@@ -14,7 +14,7 @@ var (
 	errNextConcurrent  = errors.New("middleware called next concurrently; wait for the previous call")
 )
 
-// nextGuard tracks the calls of next for one message. Middleware may start them on
+// nextGuard tracks a middleware's calls of next() for one message. Middleware may start them on
 // other goroutines and return early, so the message must stay valid until all have
 // returned.
 type nextGuard struct {
@@ -23,11 +23,11 @@ type nextGuard struct {
 	mu      sync.Mutex
 	running int
 	closed  bool
-	idle    chan struct{}        // closed when no call is running; nil unless close is waiting
+	idle    chan struct{}        // closed when no call is running; nil unless the method close is waiting
 	cancels []context.CancelFunc // one cancel function for each running call
 }
 
-// begin registers a call of next, or returns why it is not allowed.
+// begin registers a call of next(), or returns why it is not allowed.
 func (g *nextGuard) begin() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,7 +78,7 @@ func (g *nextGuard) cancelOnClose(ctx context.Context) (context.Context, context
 	ctx, cancel := context.WithCancel(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed { // close ran between begin and this call
+	if g.closed { // the guard was closed after begin() had allowed this call
 		cancel()
 	}
 	g.cancels = append(g.cancels, cancel)

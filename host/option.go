@@ -40,7 +40,7 @@ type options struct {
 	outboxByKey           bool
 	defaults              []Rule
 	serviceRules          []Rule   // from WithServiceDefaults; all other rules override them
-	fallbacks             []Option // from WithServiceDefaults
+	fallbacks             []Option // the default options from WithServiceDefaults
 	backoffFirst          time.Duration
 	backoffMax            time.Duration
 	maxCrashes            int
@@ -307,7 +307,7 @@ func atLeast[N int | int64 | time.Duration](v, least N) *problem {
 	return nil
 }
 
-// argAtLeast is like atLeast for one named argument of several.
+// argAtLeast is like atLeast, but names the argument in its message. It suits options with several arguments.
 func argAtLeast[N int | int64 | time.Duration](name string, v, least N) *problem {
 	c := atLeast(v, least)
 	if c != nil {

@@ -18,11 +18,11 @@ type inFlightLimiter struct {
 	mu           sync.Mutex
 	usedMessages int
 	usedBytes    int64
-	waiting      list.List     // of *capacityWaiter
-	idle         chan struct{} // closed when usage drops to zero; nil unless drain is waiting
+	waiting      list.List     // holds values of type *capacityWaiter
+	idle         chan struct{} // closed when usage drops to zero; nil unless the method drain is waiting
 }
 
-// capacityWaiter is a blocked call of acquire.
+// capacityWaiter represents a goroutine that is blocked in inFlightLimiter.acquire.
 type capacityWaiter struct {
 	size     int64
 	acquired chan struct{} // closed once the capacity is reserved

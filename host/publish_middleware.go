@@ -27,7 +27,7 @@ type Outgoing struct {
 	end        *chainEnd
 	bound      *boundDestination
 	schedule   *frame.Schedule
-	firstDelay time.Duration // before middleware changed Delay
+	firstDelay time.Duration // the value of Delay before any middleware ran
 }
 
 // Transport returns the name of the destination's transport.
@@ -143,7 +143,7 @@ func sendOutgoing(ctx context.Context, o *Outgoing) (Receipt, error) {
 	return receipt, err
 }
 
-// run passes o through the chain that begins at first. After an error, maybeSent
+// run passes o through the middleware chain, starting at the given step. After an error, maybeSent
 // reports whether the message may have been sent.
 func (end *chainEnd) run(ctx context.Context, first PublishNext, o *Outgoing) (_ Receipt, maybeSent bool, err error) {
 	o.end = end

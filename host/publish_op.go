@@ -19,7 +19,7 @@ type publishOp struct {
 	publisher *publisher
 	dest      *boundDestination
 	size      int64
-	wake      chan struct{} // signals completion to Publish; nil for a Pending
+	wake      chan struct{} // signals completion to Publish; nil for PublishAsync
 
 	mu        sync.Mutex
 	completed bool
@@ -32,7 +32,7 @@ type publishOp struct {
 	// These fields are used with OrderedReceipts, and are guarded by receiptQueue.mu.
 	next       *publishOp
 	decided    bool // the result is known
-	windowDone bool // the window no longer holds the publish
+	windowDone bool // the endpoint's publish window no longer holds this publish
 	dequeued   bool // removed from the receiptQueue
 }
 
@@ -148,9 +148,9 @@ func (q *receiptQueue) push(op *publishOp) {
 	q.last = op
 }
 
-// decide records op's result, if it has none yet, and completes the decided publishes
-// at the head of the queue. Capacity is released only when op is complete and the
-// window is done with it, which bounds the queue.
+// decide records op's result, if it has none yet. It then completes the publishes at the
+// head of the queue that have results. A publish keeps its capacity until it is complete
+// and has left the publish window, which bounds the queue's length.
 func (q *receiptQueue) decide(op *publishOp, receipt Receipt, err error, windowDone bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -124,7 +124,7 @@ func buildOutgoing[T any](ctx context.Context, out *frame.Outgoing, s *send, des
 	}
 	var payload []byte
 	var headers core.Headers
-	var encodedAs string // the content type, even if no header names it
+	var encodedAs string // the content type used for encoding, even if no header is sent
 	headerValue := requested
 	switch raw := any(v).(type) { // switching on the pointer avoids an allocation
 	case *[]byte:
@@ -177,8 +177,8 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
-// submit reserves capacity and passes the message to the window. If sent is false and
-// err is nil, the window refused the message and op.err is the reason.
+// submit reserves capacity and passes the message to the publish window. If it returns false and
+// a nil error, the window refused the message and op.err is the reason.
 func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, notSentError(dest.to, err)

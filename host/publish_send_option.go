@@ -15,7 +15,7 @@ import (
 // SendOption configures one publish or [Request]. Options may be reused.
 type SendOption func(*send)
 
-// send holds the applied options of one publish. Its name is part of the exported SendOption.
+// send holds the applied options of one publish. Its name appears in the definition of SendOption.
 type send struct {
 	name         string
 	named        bool
@@ -25,12 +25,12 @@ type send struct {
 	contentType  string
 	dedupID      string
 	delay        time.Duration
-	sendAt       time.Time    // zero unless it replaces delay
-	clock        shared.Clock // of the journal in which the message would wait, or nil
+	sendAt       time.Time    // the time from WithSendAt, which replaces the delay; zero if not set
+	clock        shared.Clock // the clock of the journal that would store the message, or nil
 	scheduleName string
 	timeout      time.Duration // 0 for no timeout
 	options      []byte
-	err          error // from the first invalid option
+	err          error // the error from the first invalid option
 }
 
 // WithName sends the message to another topic, key or queue on the same endpoint. The transport
@@ -122,7 +122,7 @@ func WithOptions(v any) SendOption {
 	}
 }
 
-// fail keeps the first error.
+// fail records err, unless an error is already recorded.
 func (s *send) fail(err error) {
 	if s.err == nil {
 		s.err = err

@@ -160,8 +160,8 @@ func storeInTx(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgo
 	return tx.Enqueue(ctx, m.Copy, out.DeliverAfter)
 }
 
-// ensureID gives m a random ID if it has none. It also replaces an ID equal to
-// inherited, the ID of the delivery that caused the publish.
+// ensureID gives m a random ID if it has none, or if its ID equals the second argument. That
+// argument is the ID of the delivery that caused the publish.
 func ensureID(m *core.Message, inherited string) {
 	if id := m.Headers.Value(core.IDHeader); id == "" || id == inherited {
 		m.Headers = append(slices.Clip(m.Headers.Without(core.IDHeader)), core.Header{Name: core.IDHeader, Value: []byte(rand.Text())})

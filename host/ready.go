@@ -68,7 +68,7 @@ func (h *Host) WaitReady(ctx context.Context) error {
 // broadcast wakes any number of waiters. Without waiters, notify costs one atomic load.
 type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
 
-// next returns a channel that the next notify closes.
+// next returns a channel that is closed by the next call of b.notify.
 func (b *broadcast) next() <-chan struct{} {
 	for {
 		if c := b.waiting.Load(); c != nil {

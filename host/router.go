@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// nullType is the type of a tombstone that has none of its own.
+	// nullType is the message type given to a tombstone that has no type.
 	nullType = "null"
 	// otherType stands for all unknown types in metrics, as OpenTelemetry's conventions suggest.
 	otherType = "_OTHER"
@@ -90,7 +90,7 @@ type router struct {
 
 type typeRoute struct {
 	runner         routeRunner
-	content        content // shared by the route's messages, unless they are events
+	content        content // shared by all messages of this type, except CloudEvents
 	location       location
 	nilHandler     bool
 	supportsFormat func(format) bool
@@ -184,8 +184,8 @@ func (r *router) findType(ctx context.Context, m *core.Message, c *content) (nam
 	return name, err
 }
 
-// findRoute returns the route of a type, or of the first type in a list that has one. If there is
-// none, it returns nil and the first type, which is the most specific.
+// findRoute returns the route for a message type. For a list of types, it uses the first that has a
+// route. If none has, it returns a nil route and the first type, which is the most specific.
 func (r *router) findRoute(text string) (name string, route *typeRoute) {
 	if route := r.routes[text]; route != nil || !r.rules.listsTypes {
 		return text, route

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// argumentAssembly matches the assembly of a generic .NET type's argument, as in List`1[[Shop.Sale, Shop]].
+// argumentAssembly matches the assembly name in a .NET type argument: ", Shop" in List`1[[Shop.Sale, Shop]].
 var argumentAssembly = regexp.MustCompile(`, [^\[\]]*`)
 
 // listedTypes returns the items of a JSON array or a list with semicolons. Any other text is one item.
@@ -19,7 +19,7 @@ func listedTypes(text string) (types []string) {
 	types = nil
 	for item := range strings.SplitSeq(text, ";") {
 		item = strings.TrimSpace(item)
-		if name, _, _ := strings.Cut(item, ","); strings.Contains(name, "=") { // a parameter, as in "order; v=2"
+		if name, _, _ := strings.Cut(item, ","); strings.Contains(name, "=") { // this item is a parameter, as in "order; v=2"
 			return []string{text}
 		}
 		types = append(types, item)

@@ -35,7 +35,7 @@ type ruleSet struct {
 	retryFunc        func(core.Message, uint64) (core.Destination, error)
 	backoff          Schedule
 	maxElapsed       time.Duration
-	maxSnoozes       int // from SnoozeLimit
+	maxSnoozes       int // the most snoozes for one delivery, from SnoozeLimit
 	maxSnoozeTime    time.Duration
 	errorRules       []errorClass // the OnError rules, in the order they are tried
 	floor            time.Duration

@@ -12,7 +12,7 @@ import (
 )
 
 type decodeRules struct {
-	contentType string // from DefaultContentType
+	contentType string // set by DefaultContentType
 	cloudEvents bool
 	allowNull   bool
 	// strictDecoding is set with HandleTypes, CloudEvents or a schema registry. Undecodable

@@ -50,8 +50,8 @@ func NoDefaults() Rule {
 	return Rule{"NoDefaults", caller(), func(*ruleSet) *problem { return nil }}
 }
 
-// resolveRules applies a handler's rules on top of defaults, outermost first, and
-// validates the handler's rules. If applies is not nil, it filters the defaults.
+// resolveRules applies the defaults, outermost first, and then the handler's own rules, which it also
+// validates. The optional callback selects which defaults apply.
 func resolveRules(own []Rule, applies func(Rule) bool, defaults ...[]Rule) (ruleSet, []Finding) {
 	set := ruleSet{
 		onPanic: AsRetry, onUndecodable: AsDrop, maxSnoozes: defaultSnoozes, maxSnoozeTime: defaultSnoozeTime,
@@ -96,7 +96,7 @@ func overridden(name string, inner [][]Rule) bool {
 }
 
 // applyLevel applies and validates the rules of one level: the host, an endpoint or a
-// handler. It skips rules for which use returns false.
+// handler. It skips rules for which the callback returns false.
 func (s *ruleSet) applyLevel(rules []Rule, use func(Rule) bool) []Finding {
 	var found []Finding
 	here := make(map[string]location, len(rules))

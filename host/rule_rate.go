@@ -85,7 +85,7 @@ func (d *dispatchRules) rates() (own, named Rate) {
 	return Rate{PerSecond: float64(d.rateLimit), Burst: d.burst}, named
 }
 
-// highestRate returns the subscription's rate while all others are idle, or 0 without a limit.
+// highestRate returns the subscription's rate limit if all other subscriptions are idle, or 0 if unlimited.
 func (d *dispatchRules) highestRate() float64 {
 	if b := d.sharedRate; b != nil && (d.rateLimit == 0 || b.PerSecond < float64(d.rateLimit)) {
 		return b.PerSecond
@@ -93,8 +93,8 @@ func (d *dispatchRules) highestRate() float64 {
 	return float64(d.rateLimit)
 }
 
-// lowestRate returns the subscription's rate while all others of this host are busy, and the name of
-// the rule that sets it. The rate is 0 without a limit.
+// lowestRate returns the subscription's rate limit if all other subscriptions of this host are busy, and
+// the name of the rule that sets it. The rate is 0 if unlimited.
 func (s *servedSubscription) lowestRate() (perSecond float64, rule string) {
 	own, bucket := float64(s.rules().rateLimit), s.rules().sharedRate
 	if bucket == nil {
@@ -176,8 +176,8 @@ func (s *servedSubscription) pacer() paceFunc {
 	}
 }
 
-// limitBefore applies the rate limit l before next. It calls next only if l has a token, and gives
-// the token back if next makes the delivery wait.
+// limitBefore combines the rate limiter l with a second paceFunc. It calls that function only if l has
+// a token, and gives the token back if the function makes the delivery wait.
 func limitBefore(l *rate.Limiter, next paceFunc) paceFunc {
 	return func(now time.Time) time.Duration {
 		r := l.ReserveN(now, 1)
@@ -186,7 +186,7 @@ func limitBefore(l *rate.Limiter, next paceFunc) paceFunc {
 			wait = next(now)
 		}
 		if wait > 0 {
-			r.CancelAt(now) // dispatch reserves again after the wait
+			r.CancelAt(now) // return the token; the dispatcher asks again after the wait
 		}
 		return wait
 	}

@@ -103,7 +103,7 @@ func (s *Schedule) jitteredDelay(attempt uint64) time.Duration {
 // shortestSpan returns the least time that jitter can leave between the first and the last of
 // the given number of attempts.
 func (s *Schedule) shortestSpan(attempts uint64) time.Duration {
-	const maxSummed = 1 << 16 // keeps a huge limit cheap; later delays count as the last one summed
+	const maxSummed = 1 << 16 // caps the loop for a huge attempt limit; later attempts reuse the last delay
 	var sum, delay float64
 	for n := uint64(1); n < min(attempts, maxSummed); n++ {
 		delay = float64(s.delay(n))

@@ -27,7 +27,7 @@ type run struct {
 	clock    *clock.Clock
 	durable  *durable.Runtime
 	memory   memlimit.Budget
-	messages *budget.Budget // the part of memory that is for messages, or nil
+	messages *budget.Budget // the share of the memory budget for messages, or nil
 	problems problemWatch
 	warnings []Finding // the warnings of the startup checks
 
@@ -113,7 +113,7 @@ func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
 func (r *run) serving() bool { return r.state.Load() == stateServing }
 
-// ready is diagnosis.Result.Ready, without the cost of finding all other problems.
+// ready reports whether the host is ready. It matches diagnosis.Result.Ready, but skips the full diagnosis.
 func (r *run) ready() bool { return r.serving() && diagnosis.Ready(r.outages(r.durable.Err())) }
 
 // fail triggers shutdown. Only the first error is kept.
@@ -132,7 +132,7 @@ func (r *run) pendingFailure() error {
 	}
 }
 
-// notifyChanged wakes serve and WaitReady, so that they check the state again.
+// notifyChanged wakes run.serve and WaitReady, so that they check the state again.
 func (r *run) notifyChanged() {
 	r.host.changed.notify()
 	monitor.Signal(r.changed)

@@ -20,8 +20,8 @@ type progress uint8
 
 const (
 	sourcesOpen     progress = iota // more messages may arrive
-	sourcesDraining                 // all have ended or caught up, but work is in flight
-	sourcesDone                     // all have ended or caught up, and nothing is in flight
+	sourcesDraining                 // all sources have ended or caught up, but work is in flight
+	sourcesDone                     // all sources have ended or caught up, and nothing is in flight
 )
 
 // idleWatch detects that all sources have ended or caught up, and that no work is left.
@@ -31,7 +31,7 @@ type idleWatch struct {
 	stayUp  bool
 
 	since        time.Time // when the host last became idle
-	receivedThen uint64    // the delivery count at that time
+	receivedThen uint64    // the delivery count when the host last became idle
 }
 
 // progress determines whether the host has run out of work and can shut down.

@@ -18,7 +18,7 @@ import (
 const (
 	// maxScheduleName is the maximum length of a schedule name in bytes. A name must fit in an index entry.
 	maxScheduleName = 255
-	// maxYearsAhead catches a time in the wrong unit. Journals store times up to the year 2262.
+	// maxYearsAhead limits WithSendAt, to catch a timestamp in the wrong unit. Journals store times up to 2262.
 	maxYearsAhead = 100
 )
 
@@ -118,7 +118,7 @@ func (h *Host) cancelInJournal(ctx context.Context, name string) (bool, error) {
 	if r == nil {
 		return false, h.notServingError()
 	}
-	cancel := schedule.Change{Name: strings.Clone(name)} // it may point into a reused buffer
+	cancel := schedule.Change{Name: strings.Clone(name)} // clone the name, which may point into a reused buffer
 	return r.durable.ChangeSchedule(ctx, cancel).Wait(ctx)
 }
 

@@ -81,7 +81,7 @@ func (r *run) drainContext() (context.Context, context.CancelFunc) {
 }
 
 // close closes the consumers, then the endpoints and their plugins, then the journal's
-// components. Its timeouts derive from drain, the context from drainContext.
+// components. Its timeouts derive from the given context, which comes from drainContext.
 func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	ctx, cancel := context.WithTimeout(context.Background(), endpoint.CloseTimeout(drain))
 	defer cancel()
@@ -108,7 +108,7 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 	r.stopGoroutines()
 }
 
-// abandonStart cleans up after a startup that failed once the engine was built, and returns cause.
+// abandonStart cleans up if startup fails after the engine was built. It returns the given error.
 func (r *run) abandonStart(cause error) error {
 	r.state.Store(stateStopping)
 	r.host.setState(StateStopping, cause)

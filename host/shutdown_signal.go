@@ -53,7 +53,7 @@ func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 	return h.runUntil(ctx, caught)
 }
 
-// runUntil implements RunUntilSignal, reading signals from caught.
+// runUntil implements RunUntilSignal, reading signals from the given channel.
 func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()

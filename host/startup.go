@@ -42,7 +42,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	r.checkDestinations(ctx)
 	r.host.run.Store(r)
-	r.bindPublishers() // before the host reports ready, and before any handler runs
+	r.bindPublishers() // this must precede the first handler call, and the host reporting ready
 	r.state.Store(stateServing)
 	r.host.setState(StateServing, nil)
 	for _, s := range r.subs {

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
 
-// build creates the parts that run the host. It starts only the clock.
+// build creates the host's runtime components. Of these, it starts only the clock.
 func (r *run) build() {
 	o := r.opts
 	r.clock, r.messages = clock.New(), budget.New(r.memory.Messages())

@@ -20,7 +20,7 @@ const defaultFloor = time.Second
 func (s *ruleSet) redirectsRetries() bool { return !s.retryTo.IsZero() || s.retryFunc != nil }
 
 // check resolves and validates every subscription's policy and routes. It omits
-// problems that known already contains.
+// problems that are already in the given list.
 func (top *topology) check(known []Finding) []Finding {
 	var found []Finding
 	for _, s := range top.subs {
@@ -32,7 +32,7 @@ func (top *topology) check(known []Finding) []Finding {
 	return slices.Concat(found, top.checkStore(), top.checkDeadLetters(), top.checkForwards(), top.checkRenamedRetries(), top.checkAttemptCounts(), top.checkReplies())
 }
 
-// describeRules returns the subscription's rules as package core takes them, without the routes.
+// describeRules converts the subscription's rules to the types of package core, leaving out the routes.
 func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 	rules := s.rules()
 	_, hasFloor := rules.given["Floor"]
@@ -165,7 +165,7 @@ func (s *servedSubscription) routeTo(d core.Destination, p transportpb.Purpose) 
 }
 
 // checkPolicy validates the retry policy against the source's capability profiles. It
-// omits problems that known already contains.
+// omits problems that are already in the given list of findings.
 func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []Finding) []Finding {
 	if len(profiles) == 0 && s.hasStartupError {
 		return nil
@@ -212,7 +212,7 @@ func (s *servedSubscription) locationOf(option string) location {
 	return s.config.handler.location
 }
 
-// alreadyReported reports whether known already has an error for f's rule. A problem with
+// alreadyReported reports whether the list already has an error for f's rule. A problem with
 // a default rule is reported once for all subscriptions.
 func alreadyReported(known []Finding, f Finding, defaulted bool) bool {
 	return slices.ContainsFunc(known, func(k Finding) bool {

@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// annotateRoute sets route.Drops, if the destination can discard a confirmed message,
-// and route.Returns, if this host can detect that for a retry copy sent there. Plans and
-// the copy scheduler both read these fields.
+// annotateRoute sets route.Drops if the destination can discard a confirmed message. It
+// also sets route.Returns if this host can detect the loss of a retry copy sent there.
+// Plans and the copy scheduler both read these fields.
 func (top *topology) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
 	a := top.byName[route.To.Endpoint]
 	if a == nil || route.State != core.RouteOpen || route.Local {
@@ -24,7 +24,7 @@ func (top *topology) annotateRoute(route core.Route, purpose transportpb.Purpose
 	broker := described.Retains == core.RetainTransport
 	route.Drops = described.Drops || route.Caps.Drops ||
 		route.Caps.Retains == core.RetainNothing && (broker || route.Caps.Confirms < core.ConfirmHandedOver)
-	if !route.Drops || route.Caps.Headers == core.HeadersNone { // the host recognizes a copy by a header
+	if !route.Drops || route.Caps.Headers == core.HeadersNone { // without headers, the host cannot recognize its copy
 		return route
 	}
 	route.Returns = a.run.opts.journal.Offloads() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(top.soleReaders(route.To)) > 0

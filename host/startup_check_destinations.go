@@ -101,8 +101,8 @@ func (a *attachedEndpoint) sources() []probe.Fixed {
 	return all
 }
 
-// namesDestination reports whether the user wrote the destination's name. The host also inspects
-// an example of a forward's template, and a subscription's own address.
+// namesDestination reports whether the user wrote the destination's name. It is false for the names
+// that the host derives: a sample expansion of a Forward template, or a subscription's own address.
 func (u destinationUser) namesDestination() bool {
 	switch u.option {
 	case "Forward":

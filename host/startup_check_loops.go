@@ -17,7 +17,7 @@ import (
 type edgeKind struct {
 	rule string
 	noun string // what the rule publishes, such as "dead letters"; used in findings
-	// to returns the destination that a subscription declares, or zero.
+	// The function to returns a subscription's destination for this kind of edge, or zero.
 	to        func(s *servedSubscription) core.Destination
 	purpose   transportpb.Purpose
 	exactOnly bool // ignore subscriptions that match only by a pattern
@@ -132,8 +132,8 @@ func (top *topology) findCycles(edge edgeKind) ([]Finding, map[*servedSubscripti
 	return found, looping
 }
 
-// readers returns the subscriptions that receive the messages s sends along edge. exact
-// lists those that match by name rather than by pattern.
+// readers returns the subscriptions that receive the messages s sends along the edge. The
+// second result lists only those that match by name rather than by pattern.
 func (top *topology) readers(s *servedSubscription, edge edgeKind) (all, exact []*servedSubscription) {
 	to := edge.to(s)
 	t := top.targetReport(to, edge.purpose)

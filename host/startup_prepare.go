@@ -124,8 +124,8 @@ func (s *servedSubscription) assemble() []Finding {
 	return found
 }
 
-// claimStdio records the endpoint's standard input and output in files, and reports if
-// another endpoint already uses them.
+// claimStdio records the endpoint's standard input and output in the given map. It returns
+// a finding if another endpoint already uses them.
 func claimStdio(a *attachedEndpoint, files map[*os.File]*Endpoint) []Finding {
 	if a.config.plugin.Stdio == nil {
 		return nil
@@ -144,7 +144,7 @@ func claimStdio(a *attachedEndpoint, files map[*os.File]*Endpoint) []Finding {
 	return nil
 }
 
-// startPlugin starts, describes and configures the first generation.
+// startPlugin starts the endpoint's first plugin process, reads its description and configures it.
 func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	if a.settings == nil {
 		return nil
@@ -178,7 +178,7 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 }
 
 // checkSettings validates the endpoint's settings against the transport's schema. It
-// skips fields for which known already has a finding.
+// skips fields that already have a finding in the given list.
 func (a *attachedEndpoint) checkSettings(base Finding, known []Finding) []Finding {
 	schema, err := schemacheck.Compile(a.spec.GetSettingsSchema())
 	if err != nil {
@@ -194,7 +194,7 @@ func (a *attachedEndpoint) checkOptions() []Finding {
 	var found []Finding
 	for _, s := range a.subs {
 		if s.hasStartupError {
-			continue // its options could not be encoded
+			continue // this subscription's options could not be encoded
 		}
 		at := s.newFinding()
 		at.Places = locationStrings(s.config.location)

@@ -30,7 +30,7 @@ func encodeSettings(v any) ([]byte, error) {
 }
 
 // convertToSchema re-encodes settings from a service file with the types that the
-// schema expects. If v does not come from a service file, it returns encoded unchanged.
+// schema expects. If v does not come from a service file, the encoding is returned unchanged.
 func convertToSchema(v any, encoded, schema []byte) []byte {
 	if o, ok := v.(settingvalue.Object); ok {
 		if b, err := encodeSettings(o.Convert(schema)); err == nil {
@@ -59,8 +59,8 @@ func joinOption(prefix, path string) string {
 	return prefix + "." + path
 }
 
-// checkSettings validates a JSON object against a schema. It skips fields for which
-// known already has a finding, because the transport's own messages are more helpful.
+// checkSettings validates a JSON object against a schema. It skips fields that already have
+// a finding in the given list, because the transport's own messages are more helpful.
 func checkSettings(base Finding, prefix string, schema *schemacheck.Schema, object []byte, known []Finding) []Finding {
 	ds, err := schema.Check(object)
 	if err != nil {

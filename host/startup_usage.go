@@ -22,13 +22,13 @@ type usage struct {
 
 // destinationUser is the subscription or publisher that declared a destination.
 type destinationUser struct {
-	sub      *servedSubscription // may be on any endpoint; nil for a publisher
+	sub      *servedSubscription // the declaring subscription, which may be on any endpoint; nil for a publisher
 	option   string              // the name of the rule, or "To" for a publisher
 	location location
 }
 
-// newFinding returns a finding with the declaring rule and its location filled in. a is
-// the destination's endpoint.
+// newFinding returns a finding with the declaring rule and its location filled in. The
+// argument is the destination's endpoint.
 func (u destinationUser) newFinding(a *attachedEndpoint) Finding {
 	f := a.newFinding()
 	if u.sub != nil {

@@ -59,8 +59,8 @@ func spanOrDefault(ctx, spanCtx context.Context, end func(error)) (context.Conte
 	return spanCtx, end
 }
 
-// traced wraps the middleware chain next in a span, or wraps handler if next is nil.
-// Without a tracer it returns next unchanged.
+// traced wraps the middleware chain in a span. If the chain is nil, it wraps the handler.
+// Without a tracer it returns the chain unchanged.
 func traced(t Tracer, next, handler Next) Next {
 	if t == nil {
 		return next
