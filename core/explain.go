@@ -35,15 +35,15 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 		e := explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}
 		route, guarantees := e.route(profiles), e.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
-			Source:     profiles[i].String(),
-			Delivery:   profiles[i].describeDeliveryGuarantee(),
-			Counts:     e.describeAttemptCounter(),
-			Rows:       e.rows(),
-			Name:       profileName(profiles, i),
-			Overview:   e.overview(route, guarantees),
-			Guarantees: guarantees,
-			Route:      route.Kind,
-			Reason:     route.Reason,
+			Source:      profiles[i].String(),
+			Delivery:    profiles[i].describeDeliveryGuarantee(),
+			Counts:      e.describeAttemptCounter(),
+			Rows:        e.rows(),
+			Name:        profileName(profiles, i),
+			Overview:    e.overview(route, guarantees),
+			Guarantees:  guarantees,
+			Route:       route.Kind,
+			RouteReason: route.Reason,
 		})
 		if e.usesCopies && retry.State == RouteOpen && !retry.Local {
 			t.Copies = describeRoute(&retry, "a destination computed per message")

@@ -39,8 +39,8 @@ type Profile struct {
 	Overview   Overview    `json:"overview"`
 	Guarantees []Guarantee `json:"guarantees"` // what a crash can lose or duplicate, for each [Party] that can crash and each [Stage] of a message
 
-	Route  RetryKind `json:"route"`  // how an ordinary handler error is retried; see [ChooseRoute]
-	Reason string    `json:"reason"` // why Route was chosen; the wording may change between releases
+	Route       RetryKind `json:"route"`        // how an ordinary handler error is retried; see [ChooseRoute]
+	RouteReason string    `json:"route_reason"` // why Route was chosen; the wording may change between releases
 }
 
 // Row describes the plan for one outcome over a range of attempts.

@@ -81,8 +81,8 @@ func TestPlansTakeTheChosenRoute(t *testing.T) {
 		}
 		// Explain reports the route that the plan really takes.
 		got := core.Explain(p, []core.Capabilities{source}, retry, deadRoute, d).Profiles[0]
-		if got.Route != choice.Kind || got.Reason != choice.Reason {
-			t.Errorf("got %s, because %s; want %+v", got.Route, got.Reason, choice)
+		if got.Route != choice.Kind || got.RouteReason != choice.Reason {
+			t.Errorf("got %s, because %s; want %+v", got.Route, got.RouteReason, choice)
 		}
 	})
 }

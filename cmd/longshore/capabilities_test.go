@@ -102,5 +102,5 @@ func retryRoute(p core.Profile) string {
 	if p.Route == core.RetryNack {
 		return route
 	}
-	return route + ": " + strings.TrimPrefix(p.Reason, "the transport ")
+	return route + ": " + strings.TrimPrefix(p.RouteReason, "the transport ")
 }

@@ -136,7 +136,7 @@ func (s *service) printRoute(ctx context.Context) error {
 		return err
 	}
 	chosen := s.host.Describe()[0].Tables[0].Profiles[0]
-	return s.options.printf("\n%s\n  retry route: %s, because %s\n", s.title, chosen.Route, chosen.Reason)
+	return s.options.printf("\n%s\n  retry route: %s, because %s\n", s.title, chosen.Route, chosen.RouteReason)
 }
 
 // send publishes an order and waits until it is acked, dropped or dead-lettered.
