@@ -16,8 +16,8 @@ import (
 // Batch describes a handler that takes several deliveries per call. Its functions
 // recover panics.
 type Batch struct {
-	Max  int           // deliveries per call
-	Wait time.Duration // from the first delivery until a partial batch runs
+	Max  int           // the most deliveries in one call
+	Wait time.Duration // how long a partial batch waits after its first delivery
 	// Open decodes a delivery into d.Value. If it returns false, the delivery is settled
 	// with the result and stays out of the batch.
 	Open func(ctx context.Context, d *settlement.Delivery) (settlement.HandlerResult, bool)
@@ -42,7 +42,7 @@ type member struct {
 	s   *settlement.Settlement
 }
 
-// removeFunc reports whether it removed any member.
+// removeFunc removes the matching members, and reports whether there were any.
 func (b *batch) removeFunc(match func(job) bool) bool {
 	n := len(b.members)
 	b.members = slices.DeleteFunc(b.members, func(m member) bool {
@@ -125,7 +125,7 @@ func (w *worker) addToBatch() (took bool) {
 	d.mu.Lock()
 	switch {
 	case !joins:
-	case d.discard(w.job): // the job became unwanted while the lock was released
+	case d.discard(w.job): // the job was discarded, because it must no longer start
 		w.s.Suspend()
 		if w.leave != nil {
 			d.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
-// maxSpareProbes bounds the messages that wait in the host, unhandled, through a long outage.
+// maxSpareProbes limits how many messages the host prefetches as future probes during a long outage.
 const maxSpareProbes = 32
 
-// maxProbeLead is the most time before the end of a pause at which the next probe is requested from the broker.
+// maxProbeLead limits how long before the end of a pause the host asks the broker for the next probe.
 const maxProbeLead = 2 * time.Second
 
 // Circuit configures a circuit breaker. It opens when at least Share of the last Of
@@ -45,8 +45,8 @@ func (s CircuitState) String() string { return [...]string{"closed", "open", "ha
 type breaker struct {
 	*Circuit
 	state CircuitState
-	epoch uint64 // changes with state, so that late probes are ignored
-	trips int    // how often it has opened since it was last closed
+	epoch uint64 // counts state changes, so that the result of an outdated probe is ignored
+	trips int    // how often the circuit has opened since it was last closed
 	alarm clock.Alarm
 
 	fetchAlarm clock.Alarm

@@ -65,13 +65,13 @@ type Dispatcher struct {
 	sweeping  bool // Sweep is removing jobs, so their counts are out of date
 
 	delayed        delayCounts
-	retriesInPlace bool // a local retry has waited in snoozed, which shows that no journal stores them
+	retriesInPlace bool // a local retry has waited in memory, so no journal stores retries
 	fullLogged     time.Time
 
 	paused  bool
 	halted  bool
 	moving  bool
-	quota   Quota // nil unless a move stores the messages
+	quota   Quota // limits how many messages a move stores in the journal; otherwise nil
 	limiter limiter
 	breaker breaker
 	auto    AutoWindow // zero if the window is fixed
@@ -234,7 +234,7 @@ func (d *Dispatcher) blocked() bool {
 	return d.suspended() || d.rationed() || d.executor.Congested() || d.executor.Source.Unconfirmed()
 }
 
-// withheld reports whether the subscription wants no messages.
+// withheld reports whether the source should get no credit now.
 func (d *Dispatcher) withheld() bool {
 	if d.moving {
 		return !d.storing() || d.quota.Exhausted()
@@ -259,8 +259,8 @@ func (d *Dispatcher) admit(keys *ownedKeys) bool {
 	return !d.moving || !d.running() || (d.queue.ready() || keys.hasBacklog()) && d.quota.Take(1) > 0
 }
 
-// take removes the next job from the queue and assigns it to s. keys are the calling worker's. It may
-// release the lock to call the rate limiter.
+// take removes the next job from the queue and assigns it to s. It adds the job's key to the calling worker's
+// keys. It may release the lock to call the rate limiter.
 func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool) {
 	if d.blocked() || !d.admit(keys) {
 		return job{}, false

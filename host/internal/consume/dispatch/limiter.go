@@ -10,9 +10,9 @@ import (
 
 // limiter caches the answers of Config.Pace.
 type limiter struct {
-	permits   int  // granted and not yet used
-	throttled bool // until the alarm fires
-	lifted    bool // shutdown is storing deliveries, which needs no permit
+	permits   int  // how many more deliveries may start without a call of Config.Pace
+	throttled bool // no delivery may start until the alarm fires
+	lifted    bool // the limit is off, because shutdown only stores the deliveries
 	alarm     clock.Alarm
 }
 

@@ -18,12 +18,12 @@ import (
 // messages follow in order. Otherwise the owner may keep the key for longer than they can wait, so those near
 // the limit pass it and are republished.
 
-// passing is the state with which a key's waiting jobs can be diverted while another job owns the key.
+// passing holds a key's state for diverting its waiting jobs while another job owns the key.
 type passing struct {
 	ownerIsStored bool
 	ownerCanStay  bool // the owner is not near the source's delivery limit
 	// offered means that the key is in queue.passable, or that a worker is diverting one of its
-	// jobs. It holds one of key.refs.
+	// jobs. While set, it counts as one reference in key.refs.
 	offered bool
 	sharers int // diverted jobs that have not yet released the key
 }

@@ -16,9 +16,9 @@ import (
 // runningCall is a worker's current handler call. SampleHandlers times it, so that the worker does not have
 // to read the clock.
 type runningCall struct {
-	first    *settlement.Settlement // nil between calls
+	first    *settlement.Settlement // the settlement of the call's first message; nil between calls
 	messages int
-	since    time.Time // when SampleHandlers first saw it
+	since    time.Time // when SampleHandlers first saw the call
 	samples  int
 }
 

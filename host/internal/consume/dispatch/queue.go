@@ -23,8 +23,8 @@ const newPerStored = 32
 // job is a delivery that is waiting for a handler.
 type job struct {
 	item  *stream.Item
-	key   *key      // nil if it has none
-	extra *jobExtra // nil for most jobs
+	key   *key      // the job's ordering key, or nil
+	extra *jobExtra // rarely needed state; nil for most jobs
 	// lookup, if set, asks a shared journal whether the key is blocked. The job waits for the answer.
 	lookup *local.Lookup
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
@@ -45,15 +45,15 @@ type jobExtra struct {
 	keyErr     error
 	snoozes    int
 	snoozedFor time.Duration
-	due        time.Time // when its latest snooze ends
+	due        time.Time // when the job's latest snooze ends
 	seen       bool      // a handler has snoozed the job, or was cancelled while running it
 }
 
 // key is an ordering key. The credit window bounds the number in use.
 type key struct {
 	name    string
-	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
-	owner   *ownedKeys // nil if no worker has it
+	refs    int        // counts queued and snoozed jobs, plus one while the key is owned or in queue.freed
+	owner   *ownedKeys // the key set that holds this key; nil if the key is free
 	backlog fifo[job]  // jobs that wait for the owner to release the key
 	wait    keyWait
 	passing
@@ -61,7 +61,7 @@ type key struct {
 
 // keyWait tracks how long a key's backlog has waited for its current owner.
 type keyWait struct {
-	since time.Time // when the first job that has waited for this owner arrived
+	since time.Time // the arrival time of the first job that waited for this owner
 	long  bool
 }
 
@@ -95,7 +95,7 @@ type ownedKeys struct {
 	hung   bool // the handler has been logged as slow
 }
 
-// hasBacklog reports whether the newest key has jobs, which a batch must take first.
+// hasBacklog reports whether jobs wait for the most recently acquired key. A batch must take those jobs first.
 func (o *ownedKeys) hasBacklog() bool {
 	return len(o.keys) > 0 && o.keys[len(o.keys)-1].backlog.len() > 0
 }
@@ -115,14 +115,14 @@ type queue struct {
 	due      fifo[job]
 	setAside fifo[job]  // replayed dead letters that wait for a move to end
 	newTurns int        // new arrivals taken since the last due retry
-	stored   int        // jobs in due that are stored retries
-	replayed int        // jobs in due that are replayed dead letters
+	stored   int        // the number of stored retries in q.due
+	replayed int        // the number of replayed dead letters in q.due
 	pinned   ownedKeys  // owns the keys that stay locked after their worker has finished
 	freed    fifo[*key] // released keys with a backlog
 	passable fifo[*key] // owned keys that have a waiting job to divert
 	keys     map[string]*key
 	idleKeys int
-	backlog  int // jobs in the keys' backlogs
+	backlog  int // the number of jobs in all the keys' backlogs
 }
 
 func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.setAside.len() + q.backlog }
@@ -182,7 +182,7 @@ func (q *queue) dueIsNext() bool {
 	return q.newTurns > 0
 }
 
-// next takes a job from arrived or due, which must not both be empty.
+// next takes a job from q.arrived or q.due, which must not both be empty.
 func (q *queue) next() job {
 	if q.due.len() == 0 || !q.dueIsNext() && q.hasArrival() {
 		q.newTurns = min(q.newTurns+1, newPerStored)
@@ -205,7 +205,7 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		if k := q.freed.pop(); k.backlog.len() > 0 {
 			k.owner, o.keys = o, append(o.keys, k)
 		} else {
-			q.unref(k) // its jobs were removed
+			q.unref(k) // all the jobs that waited for this key have been removed
 		}
 	}
 	if o.hasBacklog() {
@@ -246,7 +246,7 @@ func (q *queue) release(o *ownedKeys) {
 	o.keys, o.hung = o.keys[:0], false
 }
 
-// pin takes a worker's keys from it. They stay owned until free is called.
+// pin transfers a worker's keys to q.pinned, where they stay locked until q.free is called.
 func (q *queue) pin(o *ownedKeys) {
 	for i, k := range o.keys {
 		k.owner, o.keys[i] = &q.pinned, nil
@@ -295,7 +295,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 	q.arrived.removeFunc(remove)
 	q.setAside.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
-		q.countDue(j, -1) // before remove, which recycles the job's item
+		q.countDue(j, -1) // count first, because removing the job recycles its item
 		removed := remove(j)
 		if !removed {
 			q.countDue(j, 1)

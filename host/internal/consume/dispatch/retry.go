@@ -38,8 +38,8 @@ func (d *Dispatcher) Halt() { d.halted = true }
 // Stored returns how many retries from the journal wait for a worker, and whether any can start.
 func (d *Dispatcher) Stored() (n int, running bool) {
 	n = d.queue.stored
-	// Also count the retries that wait for their key, or idle workers would keep claiming more for a busy key,
-	// ahead of its new messages. Under KeepOrder, new messages wait for the key's retries anyway.
+	// Also count the retries that wait for their key. Otherwise idle workers would keep claiming retries of a busy
+	// key, and delay its new messages. Under KeepOrder, new messages wait for the key's retries anyway.
 	if d.queue.newFirst && !d.c.KeepOrder {
 		n += d.queue.storedInBacklogs()
 	}

@@ -16,8 +16,8 @@ import (
 // its key.
 type snooze struct {
 	job    job
-	retry  bool // it is a local retry, which counts as an attempt
-	stored bool // it comes from the journal
+	retry  bool // the delivery is a local retry, so the delay follows a failed attempt
+	stored bool // the delivery comes from the journal
 	alarm  clock.Alarm
 }
 
@@ -96,8 +96,8 @@ func (d *Dispatcher) endEarly(z *snooze) {
 func (d *Dispatcher) requeue(z *snooze) {
 	switch {
 	case z.retry,
-		z.stored && d.queue.newFirst,                  // queued as a new arrival, it would overtake the other stored retries
-		d.breaker.state != CircuitClosed && !d.moving: // queued as a retry, it takes turns with new messages as the probe
+		z.stored && d.queue.newFirst,                  // as a new arrival, the job would overtake the other stored retries
+		d.breaker.state != CircuitClosed && !d.moving: // probes alternate between retries and new messages
 		d.queue.pushDue(z.job)
 	default:
 		d.queue.arrived.push(z.job)

@@ -28,7 +28,7 @@ func (d *Dispatcher) ReturnUnstarted() {
 		switch {
 		case !isUnstarted(j):
 			return false
-		case j.key != nil && j.item.LocksKey(j.key.name): // a key's jobs go back together, and only while none runs
+		case j.key != nil && j.item.LocksKey(j.key.name): // return a key's jobs only together, and only while none of them runs
 			return j.key.owner == nil && overstaying[j.key]
 		case j.key == nil && d.c.Workers > 1: // the job has no order to keep
 			return j.item.Overstays() && !d.isSpareProbe(j)

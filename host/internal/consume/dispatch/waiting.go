@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
-// The reasons why deliveries that wait in memory have stopped the intake.
+// These are the reasons that a subscription can stop reading because of deliveries that wait in memory.
 var (
 	retriesFillWindow = stall.Blockage{Reason: "waiting retries fill the window, so no new messages arrive", Fix: "add a journal, or raise the window"}
 	snoozesFillWindow = stall.Blockage{

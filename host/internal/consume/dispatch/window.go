@@ -22,7 +22,7 @@ const (
 // messages of one lookup while the next lookup is in flight.
 const lookupsAhead = 2
 
-// stalled is how old the waiting deliveries may get before the window stops prefetching.
+// stalled is the age of the oldest waiting delivery at which the window stops prefetching.
 const stalled = 20 * ReadAhead
 
 // maxUntimed is how many deliveries a worker handles between two readings of the clock.
@@ -51,9 +51,9 @@ type pace struct {
 	// that a pause of the database does not widen the window.
 	lookups [3]time.Duration
 
-	// The totals since the estimate last changed.
+	// These totals are reset whenever the estimate changes.
 	handled int
-	busy    time.Duration // summed over the workers
+	busy    time.Duration // the time spent in handlers, summed over all workers
 }
 
 // stopwatch times a worker's consecutive handler calls.
@@ -103,7 +103,7 @@ func (d *Dispatcher) resize() {
 		waiting -= len(d.gathering.members)
 	}
 	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
-		d.pace.ahead = 0 // the handlers are fast, but their messages get stuck afterwards
+		d.pace.ahead = 0 // stop prefetching: the handlers are fast, but their messages stay unsettled
 	}
 	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
 	if d.breaker.state != CircuitClosed { // probes run one at a time, so other prefetched messages would only wait
@@ -114,7 +114,7 @@ func (d *Dispatcher) resize() {
 		extra += concurrency // a new message can overtake stored retries only if it was prefetched
 	}
 	d.pace.widened = ahead == 0 && waiting > 0
-	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // doubled, to allow for messages that are being settled
+	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // 2*ahead leaves room for messages that are being settled
 }
 
 // maxWindow returns the limit of the window if the pace of the handlers calls for n messages.
@@ -167,9 +167,9 @@ func (w *worker) reportPace() {
 		if d.c.Rate > 0 {
 			fit = min(fit, d.c.Rate*readAhead.Seconds())
 		}
-		// Round up, unless handlers are so slow that a round trip to the plugin is negligible.
+		// Round up, except for handlers so slow that prefetching would save no noticeable time.
 		target := int(min(fit+0.9, float64(d.maxWindow(d.auto.MaxDistant))))
-		// Change gradually, so that one odd sample does little harm.
+		// Adjust the estimate gradually, so that one unusual sample has little effect.
 		p.ahead, p.handled, p.busy = min(max(target, p.ahead/2), p.ahead+p.handled), 0, 0
 	}
 	d.resize()

@@ -28,9 +28,9 @@ type worker struct {
 	watch stopwatch
 	leave func() // ends the isolation of a message that may crash the host
 
-	running runningCall // guarded by the lock
+	running runningCall // the current handler call; guarded by the lock
 
-	// ctx is the context of its handlers. It is replaced after a message's reassignment has
+	// ctx is the context for this worker's handlers. It is replaced after the reassignment of a message has
 	// cancelled it.
 	ctx    context.Context //nolint:containedctx // outlives a handler, which saves an allocation for each
 	cancel context.CancelCauseFunc
@@ -164,7 +164,7 @@ func (w *worker) open() (run bool) {
 	return run
 }
 
-// endIsolation ends the handler call for crash detection. The caller does not hold the lock.
+// endIsolation tells crash detection that the handler call is over. The caller does not hold the lock.
 func (w *worker) endIsolation() {
 	if w.leave != nil {
 		w.leave()

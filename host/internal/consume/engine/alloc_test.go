@@ -98,7 +98,7 @@ func newQuickFixture(tb testing.TB, caps core.Capabilities, size int, change ...
 	return q
 }
 
-// roundTrip delivers a frame of n messages and waits for their verdicts.
+// roundTrip delivers a frame of n messages and waits until the host has settled them.
 func (q *quickFixture) roundTrip(n int) {
 	d := frame.DeliveriesOf(n)
 	for i := range n {

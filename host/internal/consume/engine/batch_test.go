@@ -24,7 +24,7 @@ import (
 // batches records the calls of a batch handler.
 type batches struct {
 	mu    sync.Mutex
-	calls []string // payloads, with the time since the start
+	calls []string // each call's payloads and its time since the start of the test
 	start time.Time
 }
 

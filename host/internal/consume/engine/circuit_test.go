@@ -60,7 +60,7 @@ func TestCircuitOpensProbesAndCloses(t *testing.T) {
 		if s := x.consumer.State(); s.Circuit != dispatch.CircuitOpen || s.InWork != 4 || creditOf(x.p) != (frame.Credit{}) {
 			t.Errorf("state %+v, credit %+v", s, creditOf(x.p))
 		}
-		time.Sleep(65 * time.Second) // probes after 10, 30 and 60 s
+		time.Sleep(65 * time.Second) // the circuit sends probes after 10, 30 and 60 s
 		x.down.Store(false)
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
@@ -108,8 +108,8 @@ func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
 	})
 }
 
-// The host grants credit before the circuit's pause ends, because the broker needs time to deliver a new
-// message. Otherwise every probe would be the retry that is already in the host.
+// The host grants credit before the circuit's pause ends, so that a new message can arrive in time to be the
+// probe. Otherwise the circuit would always probe with the same retried message.
 func TestNewMessageIsFetchedInTimeToFollowARetryAsTheProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, runs := time.Now(), make(chan string, 10)
@@ -250,7 +250,7 @@ func TestRateLimitPacesHandlers(t *testing.T) {
 				var mu sync.Mutex
 				allowed, next := 0, time.Time{}
 				b := newFixture(t, kindA, acks, change, func(s *setup) {
-					s.o.Pace = func(now time.Time) time.Duration { // one a second
+					s.o.Pace = func(now time.Time) time.Duration { // allow one handler call per second
 						mu.Lock()
 						defer mu.Unlock()
 						if wait := next.Sub(now); wait > 0 {

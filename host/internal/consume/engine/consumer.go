@@ -44,7 +44,7 @@ type Options struct {
 	Clock        *clock.Clock
 	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
 	FixedWindow  bool          // keep an automatic window at the size that waiting deliveries can fill
-	DrainLimit   time.Duration // bounds a handover; 0 for none
+	DrainLimit   time.Duration // the shutdown timeout, which also limits a handover; 0 for none
 	// Memory, if set, lowers the window's byte credit.
 	Memory *budget.Budget
 	// NeedsJournal means that no message can be handled while the journal fails.
@@ -70,13 +70,13 @@ type Consumer struct {
 	executor   *settlement.Executor
 	dispatcher *dispatch.Dispatcher
 	progress   progress
-	left       bool // it has left the source after losing the journal; see SetCutOff
-	retired    bool // its handlers have stopped permanently; see Retire
+	left       bool // the consumer has left the source after losing the journal; see SetCutOff
+	retired    bool // the handlers have stopped permanently; see Retire
 }
 
 // State is a snapshot of a Consumer.
 type State struct {
-	Since      time.Time // of the last change, other than to InWork and Position
+	Since      time.Time // when the state last changed, ignoring InWork and Position
 	Attached   bool
 	Generation uint64
 	Ended      bool
@@ -95,13 +95,13 @@ type State struct {
 	InWork     uint64
 	Reporting  bool   // a call of Options.Finished is still pending
 	Unacked    uint64 // released messages that the broker keeps in flight
-	Position   string // of the newest delivery
+	Position   string // the position of the newest delivery
 }
 
 // Delays describes work that takes long without being stalled.
 type Delays struct {
 	OldestHandler time.Time      // when the oldest running handler was first sampled, or zero
-	RetriesDue    time.Time      // of the earliest stored retry that has not started, or zero
+	RetriesDue    time.Time      // the due time of the earliest stored retry that has not started, or zero
 	Blocked       stall.Blockage // why the subscription takes no more messages
 	Stored        int            // local retries in the journal
 	Awaited       string         // a failing or slow endpoint that stored messages wait for, or ""
@@ -153,7 +153,7 @@ func MaxWindow(window frame.Credit, c *dispatch.Config, profiles []core.Capabili
 
 // UsualWindow returns the largest credit that a subscription grants unless its broker is distant.
 func UsualWindow(window frame.Credit, c *dispatch.Config) frame.Credit {
-	// Twice what the workers hold, so that they refill while earlier work is settled.
+	// Allow twice the workers' capacity, so that new messages arrive while earlier ones are being settled.
 	messages := max(creditMessages, 2*uint64(c.Concurrency()))
 	return frame.Credit{Messages: cmp.Or(window.Messages, messages), Bytes: cmp.Or(window.Bytes, creditBytes)}
 }

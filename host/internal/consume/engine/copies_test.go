@@ -244,7 +244,8 @@ func TestRetryCopyHasAStableDedupID(t *testing.T) {
 	})
 }
 
-// Two consumer groups see the same identity. The destination must keep both of their copies.
+// Two services receive the same message. Their retry copies need different deduplication IDs, or the
+// destination would discard one.
 func TestDedupIDDiffersBetweenServices(t *testing.T) {
 	var ids [2]string
 	for i := range ids {

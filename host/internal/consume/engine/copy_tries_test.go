@@ -22,7 +22,7 @@ func transient(after time.Duration) frame.Receipt {
 }
 
 // publishDeadLetter dead-letters one message and returns the time of each publish attempt.
-// receipt supplies the plugin's answer to each attempt.
+// The receipt function supplies the plugin's answer to each attempt.
 func publishDeadLetter(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Receipt, bool), wait time.Duration) (*fixture, []time.Duration) {
 	start := time.Now()
 	var at []time.Duration
@@ -270,7 +270,7 @@ func TestAckTimeoutIsExtendedDuringARetryDelay(t *testing.T) {
 		for _, v := range b.p.verdicts {
 			if v.Kind == core.VerdictExtend {
 				extends++
-				if v.Hold != 27*time.Second { // a little less than MaxHold, because the plugin would refuse MaxHold itself
+				if v.Hold != 27*time.Second { // the plugin would refuse an extension as long as MaxHold
 					t.Errorf("extended by %v", v.Hold)
 				}
 			}
@@ -281,8 +281,8 @@ func TestAckTimeoutIsExtendedDuringARetryDelay(t *testing.T) {
 	})
 }
 
-// The plugin crashes before it answers an ack. If the ack was sent, the host assumes that it worked and
-// publishes the delayed copy, which is at worst a duplicate. An ack that was never sent is stale.
+// The plugin crashes before it confirms an ack. If the ack was sent, the host assumes that it worked and
+// publishes the delayed copy, at the risk of a duplicate. If the ack was still queued, it counts as stale.
 func TestPluginCrashWithAnUnansweredAck(t *testing.T) {
 	confirmed := func(*frame.Outgoing, int) (frame.Receipt, bool) {
 		return frame.Receipt{Status: frame.ReceiptConfirmed}, true
@@ -367,7 +367,7 @@ func TestVoidAfterTheAckKeepsTheDelayedCopy(t *testing.T) {
 		b.p.deliver(message("x"))
 		synctest.Wait()
 		b.box.Detach(nil)
-		time.Sleep(2 * time.Second) // the copy is due and waits for its endpoint
+		time.Sleep(2 * time.Second) // the copy becomes due, but no plugin is attached to publish it
 		synctest.Wait()
 		b.p.void(&transportpb.Void{All: true, Returns: true})
 		synctest.Wait()

@@ -22,20 +22,20 @@ type plugin struct {
 	link.Server
 
 	// These fields script the plugin. Set them before the streams open.
-	answer  func(v frame.VerdictRun) (frame.SettleStatus, *core.Fault) // nil means success
-	receipt func(o *frame.Outgoing, n int) (frame.Receipt, bool)       // nil confirms; false sends no receipt
+	answer  func(v frame.VerdictRun) (frame.SettleStatus, *core.Fault) // returns the result of a verdict; if nil, all succeed
+	receipt func(o *frame.Outgoing, n int) (frame.Receipt, bool)       // returns a receipt, or false for none; if nil, all are confirmed
 	looped  bool                                                       // messages published to "own" are delivered again
-	onSeek  func(p *plugin, to *transportpb.Seek)                      // called with mu held; nil means applySeek
-	noEnd   bool                                                       // Stop is not answered
-	mute    bool                                                       // verdicts are carried out and not answered
-	deaf    chan struct{}                                              // requests are not read until it is closed
+	onSeek  func(p *plugin, to *transportpb.Seek)                      // handles a seek with mu held; defaults to applySeek
+	noEnd   bool                                                       // the plugin ignores a Stop request
+	mute    bool                                                       // the plugin applies verdicts but sends no results
+	deaf    chan struct{}                                              // the plugin reads no requests until this channel is closed
 	caps    []core.Capabilities                                        // the capabilities of each profile
 	paced   bool                                                       // the window is automatic, so deliver waits for credit
 	lag     func() time.Duration                                       // delays the answers to each request
 
 	mu         sync.Mutex
-	ownedFor   time.Duration    // the answer to ConfirmOwnership; if initially 0, ownership is not checked
-	backlog    []frame.Delivery // waiting for credit
+	ownedFor   time.Duration    // how long ConfirmOwnership confirms; if initially 0, ownership is not checked
+	backlog    []frame.Delivery // the deliveries that wait for credit
 	down       chan frame.SubscribeResponse
 	receipts   chan frame.Receipt
 	next       uint64

@@ -68,7 +68,7 @@ type fixture struct {
 	caps     []core.Capabilities
 
 	mu       sync.Mutex
-	ran      int // the number of messages whose handler was called
+	ran      int // the number of messages that have reached the handler
 	finished []settlement.Finished
 
 	plans  []observed

@@ -133,7 +133,7 @@ func TestHandoverFinishesUpToTheHighestStartedMessageWhileOtherPartitionsContinu
 		g.expectAfter(0, "", "a3 release")
 		g.expectAfter(time.Hour, "a1@15s, a2@16s, c1@3s, c2@6s", "a1 ack, a2 ack, c1 ack, c2 ack")
 
-		g.send("p0", "a3 1s") // the partition has come back
+		g.send("p0", "a3 1s") // the broker has assigned p0 to this consumer again
 		g.expectAfter(time.Second, "a3@1h0m3s", "a3 ack")
 	})
 }
@@ -176,7 +176,7 @@ func TestHandoverCancelsHandlersBeforeItsTimeoutOrTheDrainLimit(t *testing.T) {
 				g.expectAfter(19*time.Second, "a1 cancelled@19s", "a1 release, a2 release")
 				g.expectAfter(time.Second, "", "b1 release")
 
-				g.send("p1", "d1 1s", "e1 1s") // the cancelled worker has a new context
+				g.send("p1", "d1 1s", "e1 1s") // the cancellation must not affect the worker's later messages
 				g.expectAfter(time.Minute, "b1@1m0s, c1@30s, d1@21s, e1@21s", "c1 ack, d1 ack, e1 ack")
 				if got := len(g.logs.lines("L-REASSIGN")); got != 1 {
 					t.Errorf("got %d L-REASSIGN lines, want 1", got)
@@ -193,7 +193,7 @@ func TestMessageThatAHandoverGivesBackReturnsItsCredit(t *testing.T) {
 		g.handOver("p0", 10*time.Second)
 		g.expectAfter(10*time.Second, "", "a1 release")
 
-		g.send("p1", "b1 1s") // while the handler of a1 still runs
+		g.send("p1", "b1 1s") // p1's message arrives while the handler of a1 is still running
 		g.expectAfter(time.Minute, "a1@1m0s, b1@11s", "b1 ack")
 	})
 }
@@ -252,13 +252,13 @@ func TestBatchThatAHandoverCancelsRepeatsItsOtherPartitionsMessages(t *testing.T
 		})
 		g.send("p0", "a1 1h")
 		g.send("p1", "b1 1s")
-		g.handOver("p0", 10*time.Second) // the batch stops gathering
+		g.handOver("p0", 10*time.Second) // the handover starts the incomplete batch at once
 		g.expectAfter(9*time.Second, "a1 cancelled@9s, b1 cancelled@9s", "a1 release")
 		g.expectAfter(2*time.Minute, "b1@1m10s", "b1 ack")
 	})
 }
 
-// confirming makes a subscription with key order, whose plugin confirms ownership for 30 s.
+// confirming turns on KeepOrder, and makes the plugin confirm partition ownership for 30 s at a time.
 func confirming(s *setup) {
 	s.o.KeepOrder = true
 	s.plugin = func(p *plugin) { p.ownedFor = 30 * time.Second }

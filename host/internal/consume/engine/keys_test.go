@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// byHeader is a key function.
+// byHeader returns the "key" header as the message's key.
 func byHeader(m *core.Message) (string, error) { return m.Headers.Value("key"), nil }
 
 // keyTracker records the order in which each key's messages start, and any key that runs twice at once.

@@ -143,7 +143,8 @@ func TestLeaseExtensionEndsAfterAVoidCrashOrShutdown(t *testing.T) {
 	}
 }
 
-// The answer to a lease extension can arrive after the ack was sent. It must not be taken for the ack's answer.
+// The result of a lease extension can arrive after the ack was sent. The host must not mistake it for the
+// result of the ack.
 func TestLateAnswerToAnExtensionIsIgnored(t *testing.T) {
 	for _, status := range []frame.SettleStatus{frame.SettleDone, frame.SettleFailed, frame.SettleStale} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {

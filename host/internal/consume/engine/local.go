@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 )
 
-// NewReplayInjector returns a way to hand stored dead letters to this consumer's workers.
+// NewReplayInjector returns an injector that passes stored dead letters to this consumer's workers.
 func (c *Consumer) NewReplayInjector() *stream.Injector {
 	return c.source.NewInjector(stream.FromDeadLetter, c.dispatcher.NewSink())
 }

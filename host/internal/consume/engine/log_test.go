@@ -73,7 +73,7 @@ func TestUnsupportedAcksAreLoggedOnce(t *testing.T) {
 	})
 }
 
-// Retries that the source cannot perform are logged at most once a second, with a count of those in between.
+// The host logs an unsupported retry at most once a second, with the number of retries that it did not log.
 func TestUnsupportedRetriesAreLoggedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindU, returning(retryNow()), observe)
@@ -100,8 +100,8 @@ func TestUnsupportedRetriesAreLoggedOnceASecond(t *testing.T) {
 	})
 }
 
-// The plugin answers acks after their plans have ended. Failed acks are logged and counted, and stale acks
-// are only counted.
+// The result of an ack arrives after the host has finished with the message. Failed acks are still logged
+// and counted. Stale acks are only counted.
 func TestFailedAcksAreCounted(t *testing.T) {
 	tests := map[string]struct {
 		status frame.SettleStatus

@@ -134,7 +134,7 @@ func TestMaxElapsedTracksRequeuedMessagesByIdentity(t *testing.T) {
 		returns(2)
 		time.Sleep(time.Second)
 		result.Kind = core.OutcomeLeave
-		returns(3) // released, not settled
+		returns(3) // this delivery is left unacked, so the host must remember the first failure
 		result.Kind = core.OutcomeAck
 		returns(4)
 		result.Kind = core.OutcomeRetry
@@ -173,7 +173,7 @@ func TestMaxElapsedWithoutIdentityWarnsOnce(t *testing.T) {
 	})
 }
 
-// The host that published the copy may have a fast clock.
+// A first-failure time can lie in the future if another host with a fast clock published the retry copy.
 func TestFirstFailureInTheFutureCountsAsNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), maxElapsed(time.Second))

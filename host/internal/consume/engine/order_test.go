@@ -124,7 +124,7 @@ func TestProtocolViolationDetachesThePlugin(t *testing.T) {
 				b.now.end()
 				b.attach(newPlugin())
 				b.p.deliver(message("again"))
-				time.Sleep(time.Hour) // a second for each message of the full window
+				time.Sleep(time.Hour) // long enough for a full window of messages at one second each
 				synctest.Wait()
 				if b.p.unsettled() != 0 {
 					t.Error("the next generation does not work")
@@ -188,7 +188,7 @@ func TestPluginThatAnswersNoVerdictsIsDetached(t *testing.T) {
 	})
 }
 
-// Shutdown abandons a handler's unconfirmed publish without running a plan for its message.
+// If a handler's publish is still unconfirmed, shutdown gives up on it and leaves the message unsettled.
 func TestShutdownAbandonsAnUnconfirmedPublish(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"A": kindA, "U": kindU} {
 		t.Run(name, func(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 // minTrials guards against a table parser that silently skips rows.
 const minTrials = 500
 
-// Each row of the table runs on a real consumer, with the step results that the row names. The executed
-// steps must match both the row and the plan's own description.
+// Each row of the settlement table runs on a real consumer, with each step succeeding or failing as the row
+// specifies. The executed steps must match both the row and the steps that the plan predicts.
 func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 	all, err := outcometable.Read("../../../../core/testdata/rows.tsv")
 	if err != nil {
@@ -229,7 +229,7 @@ func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
 		}
 	}
 	if n := len(o.trace); n > 0 && o.trace[n-1].Step.Do == core.ActKeep && o.c.Source.Unsettled == core.UnsettledLost {
-		lines++ // shutdown logs the loss
+		lines++ // expect one more log record, because shutdown loses this message
 	}
 	if got := len(b.p.kinds()); got != verdicts {
 		t.Errorf("%d verdicts %v, the trace has %d", got, b.p.kinds(), verdicts)

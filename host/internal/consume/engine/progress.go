@@ -28,7 +28,7 @@ type Surroundings struct {
 
 // progress is the state that a consumer keeps from one sample to the next.
 type progress struct {
-	pending pendingWatch // only Sample uses it
+	pending pendingWatch // tracks the settlements that wait; only Sample uses it
 
 	// Guarded by the lock.
 	acks    stream.AckWatch
@@ -80,7 +80,7 @@ func (c *Consumer) AwaitsPublish(endpoint string) bool {
 	return slices.Contains(c.progress.awaited, endpoint)
 }
 
-// noteAwaited records the result of AwaitsPublish.
+// noteAwaited records which endpoints the messages are waiting for, for use by AwaitsPublish.
 func (c *Consumer) noteAwaited(waits []stall.Wait) {
 	var awaited []string
 	for _, w := range waits {
@@ -191,7 +191,7 @@ func (c *Consumer) retryWaits(flow *stream.Flow) []stall.Wait {
 	}
 	return []stall.Wait{{
 		Place: c.place(), Check: "due retries", For: stall.Journal,
-		Progress: [2]uint64{uint64(due.UnixNano()), c.o.Local.Target.Injected()}, // a new due time shows that another replica has claimed some
+		Progress: [2]uint64{uint64(due.UnixNano()), c.o.Local.Target.Injected()}, // a changed due time shows that another replica has claimed retries
 		Reason:   "local retries are due, but cannot be claimed",
 	}}
 }

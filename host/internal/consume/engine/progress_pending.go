@@ -30,7 +30,7 @@ type groupKey struct {
 type pendingGroup struct {
 	groupKey
 	messages  int
-	err       error // of the latest try, if that is known
+	err       error // the error of the latest try, if known
 	oldest    cohort
 	advanced  time.Time // the earliest Pending.Advanced
 	successes uint64

@@ -53,7 +53,7 @@ func TestEarlyReceiptWaitsForSendToReturn(t *testing.T) {
 	tests := map[string]struct {
 		receipts []uint64
 		end      func(s *blockingStream)
-		want     map[uint64]frame.ReceiptStatus // after end has run
+		want     map[uint64]frame.ReceiptStatus // the expected receipts by token, after the end function has run
 		broken   int
 	}{
 		"sent": {[]uint64{1}, func(s *blockingStream) { s.sent <- nil },

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// answering is a quickStream that answers every verdict.
+// answering is a quickStream that also returns a result for every verdict.
 type answering struct {
 	quickStream
 	answers chan []frame.SettleResult

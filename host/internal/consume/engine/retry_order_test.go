@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// Equal due times are common under a fake clock, which users' tests often have.
+// Retries often have the same due time when users test with a fake clock, so their order must be stable.
 func TestRetriesDueAtTheSameTimeKeepTheirOrder(t *testing.T) {
 	for name, snooze := range map[string]bool{"snoozes": true, "copies": false} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// The seek targets that need no offset or time.
+// These seek targets need no offset or time.
 var (
 	beginning = transportpb.PositionKind_POSITION_KIND_BEGINNING
 	end       = transportpb.PositionKind_POSITION_KIND_END

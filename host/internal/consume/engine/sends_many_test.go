@@ -217,8 +217,8 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 	})
 }
 
-// A reply includes the request's carry data. If the reply fails and the result has no Failed callback, the host
-// logs L-REPLY and retries the request.
+// A reply includes the data that the plugin attached to the request (Carry). If the reply fails and there is no
+// Failed callback, the host logs L-REPLY and retries the request.
 func TestFailedReplyIsLoggedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {

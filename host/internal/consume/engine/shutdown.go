@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// endTimeout bounds the waits for a plugin's answer to Stop and to the half-close.
+	// endTimeout limits how long to wait for the plugin after a Stop request, and after half-closing the stream.
 	endTimeout = 5 * time.Second
 	// lateEndTimeout is the time for sending the last verdicts after the shutdown timeout.
 	lateEndTimeout = 200 * time.Millisecond

@@ -33,8 +33,8 @@ func (p *plugin) verdictSummary() []string {
 	return out
 }
 
-// Shutdown releases the unsettled messages that reached a handler. Unstarted and snoozed messages get no
-// verdict, so that a source that counts deliveries need not charge them an attempt.
+// Shutdown releases the unsettled messages that reached a handler. It sends no verdict for unstarted or snoozed
+// messages, so that the source can leave their delivery count unchanged.
 func TestShutdownReleasesOnlyMessagesThatReachedAHandler(t *testing.T) {
 	const limit = 10 * time.Second
 	refused := func(s *setup) {

@@ -110,7 +110,8 @@ func TestVoidBeforeTheHandlerRuns(t *testing.T) {
 	}
 }
 
-// A void can arrive in the middle of a plan. The host checks for it before each publish and each verdict.
+// The plugin can void a message while the host is settling it. The host checks for that before each publish
+// and each verdict.
 func TestVoidBetweenSteps(t *testing.T) {
 	returns := &transportpb.Void{First: 1, Count: 1, Returns: true}
 	gone := &transportpb.Void{First: 1, Count: 1}

@@ -81,7 +81,7 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {
 		source     core.Capabilities
-		roundTrips []time.Duration // used in rotation
+		roundTrips []time.Duration // the round-trip times, which the plugin cycles through
 		want       uint64
 	}{
 		"near":         {kindA, []time.Duration{ms}, 6},

@@ -40,7 +40,7 @@ type fixture struct {
 	replay  dlq.Replay
 	pending []dlq.Letter
 	failed  []dlq.Letter
-	broken  bool // RecordReplay fails
+	broken  bool // makes RecordReplay fail
 	expired []time.Time
 
 	handle   func(letter, attempt int) outcome
@@ -58,7 +58,7 @@ func newFixture(letters, size int, o dlq.ReplayOptions, handle func(letter, atte
 	return f
 }
 
-// start runs a replayer for a subscription with ten workers. stop shuts it down.
+// start runs a replayer for a subscription with ten workers, and returns it with a function that stops it.
 func (f *fixture) start(t *testing.T, retention time.Duration) (r *Replayer, stop func()) {
 	log := slog.New(slog.DiscardHandler)
 	source := stream.NewSource(stream.Options{Log: log, Lock: &f.mu})
@@ -69,7 +69,7 @@ func (f *fixture) start(t *testing.T, retention time.Duration) (r *Replayer, sto
 	return r, stop
 }
 
-// do runs change once all goroutines are blocked.
+// do waits until all goroutines are blocked, and then calls the given function.
 func (f *fixture) do(change func()) {
 	synctest.Wait()
 	f.mu.Lock()

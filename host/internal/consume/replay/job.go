@@ -28,17 +28,17 @@ const (
 	// minWindow is the least number of messages that a replay may queue for the workers. A
 	// longer queue would delay live messages.
 	minWindow = 8
-	// A replay reads no more letters while this many wait for a retry, or at this total size.
+	// A replay stops reading letters once those that wait for a retry reach either of these limits.
 	maxWaiting = 256
 	maxBytes   = 16 << 20
 	// Results are recorded together. A crash replays the unrecorded messages again.
 	recordInterval = 100 * time.Millisecond
 	recordCount    = 256
-	// maxCrashes stops a replay whose message crashes the process after every restart.
+	// maxCrashes is how many crashes stop a replay, since one of its messages may be causing them.
 	maxCrashes = 3
 )
 
-// message is a letter from the time it is read until its last attempt.
+// message holds a dead letter from the time it is read until its last attempt.
 type message struct {
 	dlq.Letter
 	attempt uint32
@@ -60,11 +60,11 @@ type job struct {
 	memory   *budget.Share
 	ctx      context.Context // ends when no more messages may start
 	cancel   context.CancelFunc
-	results  chan *message // its capacity is the window
+	results  chan *message // receives finished attempts; its capacity limits the messages in flight
 	finished atomic.Bool
-	turn     atomic.Bool  // it is this job's turn to read letters
-	stalled  atomic.Bool  // it can do nothing until a retry is due
-	bytes    atomic.Int64 // the size of its letters that are in flight or waiting
+	turn     atomic.Bool  // the job may read letters now
+	stalled  atomic.Bool  // the job can do nothing until a retry is due
+	bytes    atomic.Int64 // the total size of the job's letters that are in flight or waiting
 
 	after     string // the ID of the last letter read
 	exhausted bool
@@ -72,7 +72,7 @@ type job struct {
 	waiting   []*message
 	idle      bool // no letter runs or is about to, so a crash is not this replay's fault
 
-	succeeded, failed int // in this run
+	succeeded, failed int // the number of letters with each result in this run
 	saved             status
 	unrecorded        dlq.Progress
 	recorded          time.Time
@@ -98,7 +98,7 @@ func newJob(r *Replayer, p dlq.Replay) *job {
 	}
 	j.turn.Store(true)
 	j.Trial = cmp.Or(p.Trial, dlq.DefaultTrial)
-	if p.Rate > 0 { // a burst of 10 ms makes up for late timers
+	if p.Rate > 0 { // allow a burst of 10 ms worth of letters, to make up for late timers
 		j.limiter = rate.NewLimiter(rate.Limit(p.Rate), 1+int(min(p.Rate/100, math.MaxInt16)))
 	}
 	j.ctx, j.cancel = context.WithCancel(r.running)
@@ -116,7 +116,7 @@ func (j *job) run() {
 		j.stop(fmt.Sprintf("the service crashed %d times without finishing a message: inspect the oldest pending dead letters", j.Starts))
 	default:
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
-		j.Starts++ // deliver stores this count before it runs a message, so that crashes are counted
+		j.Starts++ // j.deliver stores this count before any message runs, which is how crashes are detected
 		j.deliver()
 		j.Starts, j.waiting = 0, nil // waiting letters stay pending
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
@@ -183,7 +183,7 @@ func (j *job) sleep(d time.Duration) bool {
 	return open
 }
 
-// startRetries starts the retries that are due, and returns when to look again.
+// startRetries starts the retries that are due, and returns the delay until the next check.
 func (j *job) startRetries() time.Duration {
 	wait := pollInterval
 	j.waiting = slices.DeleteFunc(j.waiting, func(m *message) bool {
@@ -210,7 +210,7 @@ func (j *job) room() int {
 	return n
 }
 
-// startNew reads as many letters as may start now, and returns when to look again. It does
+// startNew reads and starts as many letters as it may, and returns the delay until the next check. It does
 // not read ahead, so that a deleted letter is not replayed much later.
 func (j *job) startNew() time.Duration {
 	n, wait := j.room(), recordInterval

@@ -32,16 +32,16 @@ const (
 	// failing store is tried again.
 	pollInterval   = time.Second
 	expireInterval = time.Minute
-	// A subscription starts no further replay while this many wait for retries, or while their
-	// letters have this total size.
+	// A subscription starts no further replay while maxStalled replays are waiting for retries, or while their
+	// letters reach the size limit below.
 	maxStalled      = 64
 	maxStalledBytes = 64 << 20
 )
 
 // Target is a subscription that takes replays.
 type Target struct {
-	NewInjector func() *stream.Injector // each replay has its own, so that it withdraws only its own letters
-	Capacity    int                     // messages that its workers can hold
+	NewInjector func() *stream.Injector // called once per replay, so that a replay withdraws only its own letters
+	Capacity    int                     // how many messages the subscription's workers can hold
 }
 
 // Options configure a Replayer.
@@ -57,7 +57,7 @@ type Options struct {
 // that only waits for retries lets the next one run. A nil Replayer does nothing.
 type Replayer struct {
 	Options
-	running, open context.Context // running ends at Stop, and open when Close returns
+	running, open context.Context // Stop cancels r.running; r.open is cancelled when Close returns
 	stop, close   context.CancelFunc
 	closing       chan struct{}
 	goroutines    sync.WaitGroup
@@ -65,7 +65,7 @@ type Replayer struct {
 	busy          atomic.Bool
 	errorLog      rate.Sometimes
 
-	jobs map[string]*job // by replay ID; only poll uses it
+	jobs map[string]*job // the running jobs by replay ID; only poll uses it
 }
 
 // Start resumes the unfinished replays and watches for new ones. Close must be called.
@@ -76,7 +76,7 @@ func Start(o Options) *Replayer {
 	r.errorLog.Interval = time.Minute
 	r.busy.Store(true)
 	r.goroutines.Go(func() {
-		r.expire() // first, so that a service with finite input applies the retention too
+		r.expire() // expire letters first, in case the service exits soon because its input is finite
 		if o.Retention > 0 {
 			r.goroutines.Go(func() { r.every(expireInterval, nil, r.expire) })
 		}
@@ -101,7 +101,7 @@ func (r *Replayer) Close(ctx context.Context) {
 	if r != nil {
 		r.stop()
 		close(r.closing)
-		_ = monitor.Join(ctx, r.goroutines.Wait) // unrecorded messages are replayed again
+		_ = monitor.Join(ctx, r.goroutines.Wait) // after a timeout, messages without a recorded result are replayed again
 		r.close()
 	}
 }
@@ -128,7 +128,7 @@ func (r *Replayer) poll() {
 	if !r.succeeded(err) || r.running.Err() != nil {
 		return
 	}
-	// ahead describes a subscription's earlier replays.
+	// ahead summarizes the replays that started earlier for the same subscription.
 	type ahead struct {
 		active      bool
 		jobs, bytes int64

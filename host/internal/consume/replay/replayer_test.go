@@ -97,7 +97,7 @@ func TestReplayWaitsForAFailingStoreAndResumesAfterShutdown(t *testing.T) {
 		f.broken = true
 		_, stop := f.start(t, 0)
 		time.Sleep(1500 * time.Millisecond)
-		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // no letter runs until the store has counted this start, which is how crashes are detected
+		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // to detect crashes, the replayer must record its start in the store first
 		f.do(func() { f.broken = false })
 		time.Sleep(1501 * time.Millisecond)
 		stop()

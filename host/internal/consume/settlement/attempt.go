@@ -29,14 +29,14 @@ type attempt struct {
 	SnoozeTime time.Duration
 
 	e         *Executor
-	item      *stream.Item       // nil once its verdict is answered; written with the lock held
+	item      *stream.Item       // the delivery; nil once the plugin has answered its verdict; written with the lock held
 	caps      *core.Capabilities // the item's capabilities
 	admission admission
 	cancel    func(cause error) // cancels the handler; nil before Run and after it has been called
 	ticket    *copies.Ticket
 	mark      crash.Mark
 
-	deliveries uint32 // the broker's count, uncorrected
+	deliveries uint32 // the broker's delivery count, before correctCount
 	corrected  bool   // correctCount has made this the last attempt
 }
 
@@ -49,7 +49,7 @@ const (
 	crashing            // the message is known to crash the host
 	handled             // the handler has succeeded before, and only its stored publishes are left
 	withdrawn           // shutdown began, or the message went to another replica, while it waited to run
-	passing             // it is republished to its queue, because waiting for its key would use up its deliveries
+	passing             // the message is republished instead, because it would reach its delivery limit waiting for its key
 )
 
 // read fills in Delivery from the item.

@@ -21,8 +21,8 @@ const (
 	// MaxBacklog is how many of a subscription's messages may wait in the journal for one failing
 	// destination.
 	MaxBacklog = 10_000
-	// plainRetry is the retry delay of an entry that waits for a destination, in case the journal or a replica
-	// ignores Awaits. It is short enough for the destination to still count as failing at the next try.
+	// plainRetry is the retry delay of an entry that waits for a destination. It applies if the journal or a replica
+	// ignores Awaits, and is short enough that the destination still counts as failing at the next try.
 	plainRetry = 30 * time.Second
 	// refusedRetry is the time between the probes of a destination that refuses messages.
 	refusedRetry = 5 * time.Second
@@ -41,7 +41,7 @@ type backlogs struct {
 // Backlog describes the messages that wait in the journal for one destination.
 type Backlog struct {
 	To       core.Destination
-	Messages int // including those that are blocked behind them
+	Messages int // the number of messages, including those blocked by an earlier one of their key
 }
 
 // Backlogs returns the backlogs of failing destinations. The caller holds the lock.
@@ -65,7 +65,7 @@ func (e *Executor) AwaitedEndpoint() string {
 	return ""
 }
 
-// BacklogFull returns why the subscription must not read, if it must not. The caller holds the lock.
+// BacklogFull returns why a backlog stops the subscription from reading, or zero. The caller holds the lock.
 func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
 // ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped
@@ -80,8 +80,8 @@ func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
 	return refusedRetry
 }
 
-// add notes that a message is about to be stored. returning means that it comes from the journal.
-// The caller does not hold the lock.
+// add starts tracking a destination's backlog, before a message is stored for it. The flag returning is set if
+// that message comes from the journal. The caller does not hold the lock.
 func (bs *backlogs) add(to core.Destination, returning bool) {
 	bs.e.Lock.Lock()
 	defer bs.e.Lock.Unlock()

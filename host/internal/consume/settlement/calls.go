@@ -53,7 +53,7 @@ func (p planner) noteCall() {
 		return
 	}
 	log.calls.Failed++
-	// Messages with equal contents can share an ID. If the attempt number has not risen, this is another message.
+	// Messages with equal contents can share an ID, so an attempt number that has not risen also means a new message.
 	if number := p.Delivery.Number; id != log.calls.MessageID || number != 0 && number <= log.attempt {
 		log.calls.Changes++
 	}

@@ -23,7 +23,7 @@ const (
 // congestion finds the destinations that work, but are too slow for a source that drops messages when it is
 // full. New publishes to them go straight to the journal, after the earlier ones.
 type congestion struct {
-	fullSince time.Time // since when the source has been without credit at every check
+	fullSince time.Time // when the source ran out of credit, if every check since has found it so
 	latest    atomic.Pointer[congested]
 }
 
@@ -54,7 +54,7 @@ func (c *congestion) update(e *Executor) {
 			continue
 		}
 		since := d.began
-		if s.fromPlugin() && s.OwnsKey { // it may also have waited for the receipts of its key's earlier messages
+		if s.fromPlugin() && s.OwnsKey { // the message may also have waited for earlier messages of its key
 			since = s.Delivery.Received
 		}
 		// With a small window, most of the queue is in the source, where the host cannot see its age.

@@ -30,7 +30,7 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
 			cause = p.newCause(firstFailure)
 		} else if e.o.MaxElapsed > 0 {
-			// Without the cause headers, a consumer of the dead letter would apply this old time to its own MaxElapsed.
+			// Remove this old time, or a consumer of the dead letter would count it against its own MaxElapsed.
 			m.Headers = m.Headers.Without(core.FirstFailureHeader)
 		}
 		m.Headers = m.Headers.ForDeadLetter(step.Count, cause, route.Caps, len(m.Payload))
@@ -62,8 +62,8 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 	return r
 }
 
-// journalKey returns copies.Record.Key, or "" if a redelivery cannot be recognised. It
-// covers the payload because a replaced stream can reuse identities.
+// journalKey returns the value for copies.Record.Key, or "" if a redelivery cannot be recognised. The key
+// includes a hash of the payload, because a recreated stream can reuse identities.
 func (a *attempt) journalKey(to core.Destination, payload []byte) string {
 	var identity string
 	switch {
@@ -77,7 +77,7 @@ func (a *attempt) journalKey(to core.Destination, payload []byte) string {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%q %q %q %q %d ", a.e.Sender.Endpoint, a.e.Sender.Subscription, identity, to, a.Delivery.Attempt.Copies) // hashes do not fail
 	h.Write(payload)
-	// Identities tend to ascend, so starting with one keeps a batch's keys on few index pages.
+	// Start the key with the identity. Identities tend to ascend, so a batch then touches few index pages.
 	return fmt.Sprintf("%.32x-%.12x", identity, h.Sum(nil))
 }
 

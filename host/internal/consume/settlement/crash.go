@@ -47,7 +47,7 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 	}
 	switch {
 	case leave == nil:
-	case alone: // delete the mark before other messages start, so that their crashes are not blamed on it
+	case alone: // delete the mark before other messages start, or their crashes would count against this one
 		return a.unmarkBefore(leave), run
 	case inBatch: // a batch can take long to fill, so EnterBatch registers the call instead
 		leave()
@@ -56,7 +56,7 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 	return leave, run
 }
 
-// unmarkBefore returns a function that deletes the delivery's mark and then calls leave.
+// unmarkBefore returns a function that deletes the delivery's crash mark and then calls leave.
 func (a *attempt) unmarkBefore(leave func()) func() {
 	mark := a.mark
 	a.mark = crash.Mark{}
@@ -83,7 +83,7 @@ func (a *attempt) takenOver() bool {
 // suspect reports whether a host that crashed may have been handling the message. A broker can redeliver
 // it much later, so a count over the attempt limit always makes it a suspect.
 func (a *attempt) suspect(watch *crash.Watch) bool {
-	if !a.item.Returns() && a.ticket == nil || a.replayed() { // replays count their own crashes
+	if !a.item.Returns() && a.ticket == nil || a.replayed() { // the replayer detects crashes of replayed letters itself
 		return false
 	}
 	count := a.item.Delivery().Attempt

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The limits of attempt histories, which hold at most about 50 MB for each subscription.
+// These limits keep a subscription's attempt histories below about 50 MB.
 const (
 	maxHistories = 16 << 10
 	maxAttempts  = 10
@@ -96,7 +96,7 @@ func (p planner) noteFailure() []dlq.Attempt {
 		l.History = AppendAttempt(l.History, attempt)
 	case ran:
 		l.History = e.attempts.update(key, func(h []dlq.Attempt) []dlq.Attempt {
-			// If the history already has this attempt number, that part belongs to an earlier message with the same ID.
+			// If the history already has this attempt number, its entries from there on are of an earlier message with this ID.
 			if i := slices.IndexFunc(h, func(a dlq.Attempt) bool { return a.Number >= in.Number }); i >= 0 {
 				h = h[:i]
 			}

@@ -13,7 +13,7 @@ import (
 // delivery, which usually has the same profile.
 type decision struct {
 	fate   fate.Fate
-	outage outage // the cause, if the message must wait
+	outage outage // the outage that the message must wait for, if any
 
 	core.Case
 	plan    core.Plan
@@ -41,8 +41,8 @@ func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	}
 }
 
-// ignoresAnswer reports whether a verdict ends the plan and its failure is only logged.
-// The stream logs such failures by itself.
+// ignoresAnswer reports whether the plan can end without waiting for the result of a verdict step. That is so if a
+// failure would only be logged, which the stream does itself.
 func (d *decision) ignoresAnswer(step *core.Step) bool {
 	if !step.End || step.Else == 0 {
 		return step.End

@@ -13,8 +13,8 @@ import (
 // finishedBytes is the size of a Finished, for the retry quota.
 const finishedBytes = 512
 
-// ending ends a settlement: it counts and reports the delivery, and releases its resources. finish, yield,
-// scheduleCopy, redeliver and requeue each do all of that, and report whether the settlement can be reused.
+// ending ends a settlement: it counts and reports the delivery, and releases its resources. The methods finish,
+// yield, scheduleCopy, redeliver and requeue each do all that, and report whether the settlement can be reused.
 type ending struct{ s *Settlement }
 
 // finish ends a plan with its final verdict.
@@ -100,7 +100,7 @@ func (x ending) scheduleCopy() (reusable bool) {
 	e.Lock.Unlock()
 	e.o.Copies.Schedule(record, r.reserved, extra)
 	e.Lock.Lock()
-	e.deactivate(s) // after Schedule, so that shutdown always finds the copy here or in the scheduler
+	e.deactivate(s) // deactivate only after Schedule, so that shutdown never misses the copy
 	e.Lock.Unlock()
 	return s.reset()
 }
@@ -162,7 +162,7 @@ func (x ending) observer() func(copies.Outcome) {
 	}
 }
 
-// returnTicket reports the result for a copy that this host published from the journal, so that its row can go.
+// returnTicket tells the scheduler that a copy from the journal was settled, so that its row can be deleted.
 func (x ending) returnTicket() {
 	s, r := x.s, &x.s.run
 	if s.ticket != nil {

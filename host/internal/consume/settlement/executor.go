@@ -134,7 +134,7 @@ type Executor struct {
 	log      logger
 	history  history
 	calls    callLog
-	attempts recent[[]dlq.Attempt] // by message ID, for the dead-letter store
+	attempts recent[[]dlq.Attempt] // the attempt history by message ID, for stored dead letters
 	ids      dedupIDs
 	pool     sync.Pool
 	failed   sync.Once
@@ -143,7 +143,7 @@ type Executor struct {
 	stop     context.CancelFunc
 
 	// Guarded by the lock.
-	active    []*Settlement // begun and not finished
+	active    []*Settlement // the settlements that have begun and not finished
 	storing   int           // active settlements that wait for the write of a local retry
 	tally     tally
 	abandoned Abandoned

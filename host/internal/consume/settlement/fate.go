@@ -38,8 +38,8 @@ func (a *attempt) fateOf(c fate.Case) fate.Fate {
 	return fate.Decide(&a.e.rules, &source, &c)
 }
 
-// fateOfResult decides what happens to a message whose handler has returned r. It also returns the outage if
-// a failed publish is the cause. probe means that the delivery tests an open circuit, and stays unacked if it fails.
+// fateOfResult decides what happens to a message whose handler has returned r, and returns any outage that made a
+// publish fail. The flag probe marks a circuit breaker's probe that stays unacked if it fails.
 func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage) {
 	c := fate.Case{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
 	cause := noPublishOutage
@@ -51,7 +51,7 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 		c = cause.describe(c)
 	case r.Snooze:
 		c.Blame = fate.BlameNobody
-	case a.item.Void() == core.VoidReturns: // the result comes too late
+	case a.item.Void() == core.VoidReturns: // the broker has already taken the message back
 		return fate.Fate{}, cause
 	case a.admission == overLimit:
 		c.Probe = false

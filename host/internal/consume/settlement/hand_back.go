@@ -15,8 +15,8 @@ import (
 
 // handBacks records the messages that shutdown leaves to the source.
 type handBacks struct {
-	oldest     map[string]uint64 // by ordering key, the lowest delivery ID
-	endangered int               // how many have at most one delivery left
+	oldest     map[string]uint64 // the lowest delivery ID returned for each ordering key
+	endangered int               // how many returned messages have at most one delivery left
 }
 
 // NeedsRescue reports whether shutdown must store a queued item instead of handing it back.

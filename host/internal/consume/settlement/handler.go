@@ -16,9 +16,9 @@ import (
 // Delivery is a message as a handler sees it. It and everything it points to are valid
 // until the handler returns.
 type Delivery struct {
-	Message     core.Message // without core.JournalHeader
+	Message     core.Message // the message, without core.JournalHeader
 	Attempt     core.Attempt
-	Number      uint64 // of the attempt, from 1; 0 if unknown
+	Number      uint64 // the attempt number, from 1; 0 if unknown
 	Last        bool   // this attempt reaches the attempt limit
 	Scope       string
 	Identity    []byte
@@ -38,7 +38,7 @@ type Delivery struct {
 	// These are set only under Options.Inbox, and only until the handler has returned.
 	FirstIdentity []byte // like Identity, but the same in a replay
 	Carry         []byte
-	Replayed      bool // it is a stored dead letter
+	Replayed      bool // the message is a replayed dead letter
 }
 
 // ID returns the ID of the message, which it computes once.
@@ -70,8 +70,8 @@ func (d *Delivery) cloneData() {
 // HandlerResult is what a handler returned.
 type HandlerResult struct {
 	Outcome core.Outcome
-	Err     error  // for the log and the dead letter
-	Stack   string // of a panic
+	Err     error  // the error for the log and the dead letter
+	Stack   string // the stack trace, after a panic
 	Thrown  string // the panic value, if Err does not describe it
 	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
 	// none is. They are queued in order before the worker's next delivery. They wait
@@ -107,10 +107,10 @@ type Publish struct {
 	Caps         *core.Publishing // the destination's capabilities; may be nil
 	Message      core.Message
 	Purpose      uint8        // a transportpb.Purpose
-	Type         string       // of the value, for the log
-	WithCarry    bool         // send the delivery's carry along
+	Type         string       // the type of the published value, for the log
+	WithCarry    bool         // send the delivery's Carry data with the message
 	Fixed        bool         // the destination does not depend on the message
-	Tries        stored.Tries // set for a message from the journal
+	Tries        stored.Tries // the state of earlier tries, for a message from the journal
 	LacksSchema  bool         // the delivery's core.SchemaHeader did not fit into Message
 	Options      []byte
 	DedupID      string
@@ -133,9 +133,9 @@ type Finished struct {
 	// Delivery has a Message, Scope, Identity and Position only if Options.Keep asked for
 	// them. They may be kept but not changed.
 	Delivery Delivery
-	Handler  HandlerResult // without Publishes and Failed
+	Handler  HandlerResult // the handler's result, without Publishes and Failed
 	Over     bool          // the broker's count was over the limit, so no handler ran
 	Result   Result
 	Lost     bool
-	Took     time.Duration // since the delivery arrived
+	Took     time.Duration // the time since the delivery arrived
 }

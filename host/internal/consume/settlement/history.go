@@ -42,7 +42,7 @@ func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != core.VoidLive) {
 		return 0
 	}
-	returns := uint32(2) // without a count or an identity, assume that it was redelivered before
+	returns := uint32(2) // with no count or identity, assume that the message was redelivered before
 	if c.Attempt.Native > 0 || p.Local {
 		returns = saturate(d.Number)
 	} else if len(d.Identity) > 0 {

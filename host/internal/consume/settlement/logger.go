@@ -20,7 +20,7 @@ import (
 // logger writes the log steps of plans.
 type logger struct {
 	sender      *copies.Sender
-	noAcks      [core.OutcomeFailFast + 1]*lograte.Once // by outcome
+	noAcks      [core.OutcomeFailFast + 1]*lograte.Once // for each outcome, logs once that the source has no acks
 	unsupported *lograte.Limiter
 	unconfirmed *lograte.Limiter
 	schemas     *lograte.Limiter
@@ -95,7 +95,7 @@ func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decis
 		return
 	}
 	var name []any
-	if n := d.Message.Name; n != "" && n != l.sender.Subscription { // as under a topic filter
+	if n := d.Message.Name; n != "" && n != l.sender.Subscription { // the names can differ under a wildcard subscription
 		name = []any{"name", strings.Clone(errtext.Truncate(n, errtext.Short))}
 	}
 	text, attrs := describe(code, c, r)

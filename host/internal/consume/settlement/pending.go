@@ -24,9 +24,9 @@ const (
 type Pending struct {
 	ID       WaitID
 	For      Awaited
-	To       core.Destination // of a publish
-	Fault    *core.Fault      // of the latest try, if that is known
-	Advanced time.Time        // of a publish; see publish.Window.Advanced
+	To       core.Destination // the destination, if the settlement waits for a publish
+	Fault    *core.Fault      // the fault of the latest try, if known
+	Advanced time.Time        // when the publish last made progress; see publish.Window.Advanced
 }
 
 // WaitID identifies one wait of one settlement.

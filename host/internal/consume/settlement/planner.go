@@ -22,7 +22,7 @@ type planner struct {
 	run      *run
 }
 
-// LocalRoute returns the route of local retries, which wait in the journal or else in place.
+// LocalRoute returns the route of local retries, which wait in the journal if stored is true, or else in memory.
 func LocalRoute(stored bool) core.Route {
 	return core.Route{
 		To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: core.RouteOpen, Local: true, Store: stored,

@@ -13,7 +13,7 @@ import (
 // run is the progress of one plan.
 type run struct {
 	result         HandlerResult
-	generation, id uint64 // of the delivery, for the log
+	generation, id uint64 // the delivery's plugin generation and ID, for the log
 	routeErr       error  // why Options.RetryFunc gave no destination
 	purpose        purpose
 	cloned         bool // the Delivery no longer points into the frame
@@ -23,13 +23,13 @@ type run struct {
 	step         core.Step
 	verdict      core.Action // the verdict that succeeded, or core.ActNone
 	interruption interruption
-	fault        *core.Fault      // from the last receipt, answer or journal write
-	final        frame.VerdictRun // sent by finish, without awaiting the answer
-	trace        []core.Done      // only for Options.Observe
+	fault        *core.Fault      // the fault of the last publish, verdict or journal write
+	final        frame.VerdictRun // the last verdict, which is sent without waiting for its result
+	trace        []core.Done      // the executed steps, recorded only for Options.Observe
 
 	copy     *copies.Record
 	copied   copyState
-	saved    bool  // the journal has the copy or local retry, whatever its state
+	saved    bool  // the journal has the copy or local retry
 	unrouted bool  // the copy went to a destination without readers
 	reserved int64 // bytes reserved in the scheduler's quota
 }
@@ -39,7 +39,7 @@ type purpose uint8
 
 const (
 	settling  purpose = iota // to carry out the handler's result
-	diverting                // to store the message without an attempt, until its key is free or an outage ends
+	diverting                // to store the message until its key is free or an outage ends, without counting an attempt
 	renewing                 // to republish the message to its own queue during an outage
 )
 
@@ -105,8 +105,8 @@ func (r *run) record(result core.Result, trace bool) {
 	}
 }
 
-// recordResends tells the cursor about n inconclusive receipts. The copy may have been published even
-// if the step fails.
+// recordResends records n receipts with an unknown result in the plan's cursor. The copy may then have been
+// published even if the step fails.
 func (r *run) recordResends(n int, trace bool) {
 	for range n {
 		r.record(core.ResultUnknown, trace)
@@ -131,8 +131,8 @@ func (r *run) noteSuccess() {
 	}
 }
 
-// classify returns how the delivery ended and whether its message is lost. returns says
-// whether the broker redelivers it.
+// classify reports how the delivery ended and whether its message is lost. The second argument is true if the
+// broker will redeliver the message.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
 	switch {
 	case r.saved && d.route().Local, r.purpose == renewing && r.verdict != core.ActNone:

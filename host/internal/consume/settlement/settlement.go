@@ -31,7 +31,7 @@ type Settlement struct {
 	OwnsKey bool
 
 	moved    bool // the settlement began during a move between brokers
-	index    int  // in Executor.active
+	index    int  // the settlement's position in Executor.active
 	decision decision
 	run      run
 	waiter   waiter
@@ -50,7 +50,7 @@ func (s *Settlement) Begin(item *stream.Item) {
 }
 
 // Open fills in Delivery. It returns false if the handler must not run, because the broker's count
-// is over the attempt limit or because it has already succeeded. The caller then passes an empty
+// is over the attempt limit or the handler has already succeeded. The caller then passes an empty
 // result to Decide.
 func (s *Settlement) Open() bool {
 	if s.decision.profile != s.caps {
@@ -109,7 +109,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
 	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive
 	switch {
-	case waits && r.Snooze && !r.Outage && !live: // the ack timeout may have expired during the run, and could do so every time
+	case waits && r.Snooze && !r.Outage && !live: // note the attempt, because every run may exceed the ack timeout
 		s.noteLastAttempt(false)
 	case !waits && (len(r.Publishes) == 0 || !live): // if there are publishes, their receipts decide whether the attempt has failed
 		s.noteLastAttempt(!r.succeeded())
@@ -147,7 +147,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	switch {
 	case s.caps.Counts == core.CountNone:
 		past.Attempts = s.Delivery.Attempt.Copies
-	case !s.e.rules.LocalRetries: // the source has counted its attempts
+	case !s.e.rules.LocalRetries: // earlier attempts were retried through the source, which counted them
 		past.Attempts = max(s.Delivery.Number, 1) - 1
 	}
 	past.History = stored.QueuedHistory(past.Attempts, convert.LastError(s.item.Delivery().LastError))
@@ -208,7 +208,7 @@ func (s *Settlement) ack() {
 	s.Delivery = Delivery{}
 }
 
-// execute makes the plan for the run's result, and starts it. It returns what Settle does.
+// execute makes the plan for the run's result, and starts it. It reports whether s can be reused.
 func (s *Settlement) execute() bool {
 	s.Report(&s.run.result)
 	planner{&s.attempt, &s.decision, &s.run}.plan()

@@ -28,7 +28,7 @@ const (
 type Abandoned struct {
 	Endpoint     string
 	Subscription string
-	Running      []string // name and position of deliveries cut off at their handlers
+	Running      []string // the name and position of each delivery whose handler was cut off
 	Handlers     int      // handlers that did not return
 	Cancelled    int      // cancelled handlers that returned without success
 	Unhandled    int      // deliveries that were never started and are not redelivered

@@ -63,7 +63,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // no destination to wait for, so the entry is due at once
+	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // there is no outage to wait for, so the entry is due at once
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // cloned, because its buffer is reused
@@ -71,7 +71,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 		past.Due = time.Now().Add(plainRetry)
 		s.e.backlogs.add(past.Awaits, s.stored())
 	}
-	// The latest error is what an operator sees in a list of retries.
+	// Record the error, so that an operator sees it in the list of retries.
 	if n := len(past.History); n == 0 || past.History[n-1].Number <= past.Attempts {
 		note := dlq.Attempt{Number: past.Attempts + 1, Time: time.Now().UTC(), Error: "waits for " + describeAwaited(cause.to) + " to accept a publish"}
 		past.History = AppendAttempt(past.History, note)

@@ -35,7 +35,7 @@ type waiter struct {
 	s        *Settlement
 	detached bool   // the settlement has left its worker
 	current  wait   // nil between waits
-	token    uint64 // never repeats, so a late event cannot end a newer wait
+	token    uint64 // identifies the current wait; never reused, so a late event cannot end a newer one
 	alarm    clock.Alarm
 	due      time.Time // zero if the alarm is not set
 }
@@ -75,7 +75,7 @@ func (w *waiter) claim(token uint64) bool {
 func (w *waiter) onAlarm() {
 	w.s.e.Lock.Lock()
 	defer w.s.e.Lock.Unlock()
-	if !w.due.IsZero() && !time.Now().Before(w.due) { // otherwise it fired for an earlier wait
+	if !w.due.IsZero() && !time.Now().Before(w.due) { // otherwise the alarm belongs to an earlier wait
 		w.notify(alarmRang)
 	}
 }
@@ -127,7 +127,7 @@ func (w *waiter) start(next wait) (token uint64) {
 	return w.token
 }
 
-// dropFrame frees the delivery's memory, which only a wait for the handler's publishes needs.
+// dropFrame frees the delivery's memory. The memory is needed only while the handler's publishes are pending.
 func (w *waiter) dropFrame() {
 	if s := w.s; s.item != nil {
 		s.dropBorrowed()

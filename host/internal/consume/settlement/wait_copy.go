@@ -21,7 +21,7 @@ type copyWait struct {
 	task *publish.Task
 }
 
-// publishCopy runs core.ActPublish, or core.ActKeep, which tries for as long as the process lives.
+// publishCopy runs a core.ActPublish or core.ActKeep step. ActKeep retries the publish until shutdown.
 func publishCopy(s *Settlement) (waits bool) {
 	if s.offloaded() {
 		return false
@@ -46,7 +46,7 @@ func (w *copyWait) timeout() time.Duration {
 		timeout = min(timeout, max(fate.UsableAckTimeout(ack)-time.Since(s.Delivery.Received), publish.MinTry))
 	}
 	if f := s.fateOf(fate.Case{Blame: fate.BlameDestination, Handled: true}); f.Urgent && f.Refuge == fate.WaitInJournal {
-		timeout = min(timeout, f.Patience) // after that, the copy is parked in the journal
+		timeout = min(timeout, f.Patience) // after this time, the copy is parked in the journal
 	}
 	return timeout
 }
@@ -77,7 +77,7 @@ func (w *copyWait) onPublished(o publish.Outcome) {
 	case keep && o.Result == core.ResultDone:
 		r.notePublished()
 		verdictWait{s}.ask(frame.VerdictRun{Kind: core.VerdictAck})
-	case keep && o.Result == core.ResultCut: // this step retries until shutdown, so that is no failure
+	case keep && o.Result == core.ResultCut: // ActKeep retries until shutdown, so being cut off is not a failure
 		if !r.saved && !s.item.Returns() {
 			r.noteCopy(copyLost)
 			r.copy.LogLost(r.fault)

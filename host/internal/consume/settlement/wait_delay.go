@@ -47,7 +47,7 @@ func (w delayWait) drain() {
 	}
 }
 
-// listPending lists only the delay before the next try of a dead letter.
+// listPending reports the delay only if it precedes another try to publish a dead letter.
 func (w delayWait) listPending(p Pending, add func(Pending)) {
 	if s := w.s; s.run.copy != nil && s.run.fault != nil && s.decision.route() == &s.decision.Dead {
 		p.For, p.To, p.Fault = AwaitsDeadLetter, s.decision.Dead.To, s.run.fault

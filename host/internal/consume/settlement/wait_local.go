@@ -17,7 +17,7 @@ const maxStoring = 4096
 // Such writes keep their order, so only a failed ownership check can withdraw one.
 type localWait struct {
 	s     *Settlement
-	check *local.OwnerCheck // nil unless the write depends on owning the key
+	check *local.OwnerCheck // confirms ownership of the key before the write; nil if not needed
 	token uint64
 }
 

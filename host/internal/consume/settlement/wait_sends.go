@@ -49,7 +49,7 @@ type send struct {
 	publish.Item
 	to           core.Destination
 	window       *publish.Window
-	transferable bool // it can wait elsewhere for an outage to end
+	transferable bool // during an outage, the publish may wait in the journal or the source's queue
 	answered     bool
 	receipt      frame.Receipt
 }
@@ -192,8 +192,8 @@ func (d *sends) listPending(p Pending, add func(Pending)) {
 	}
 }
 
-// release stops waiting for an endpoint when the host is giving up the delivery. A message that neither
-// the broker nor a journal would keep continues to wait until the publish timeout. The lock is held.
+// release stops waiting for an endpoint when the host gives up the delivery. If neither the broker nor a journal
+// would keep the message, the wait continues until the publish timeout. The lock is held.
 func (d *sends) release() {
 	if returns := d.s.item.Returns(); returns || d.s.decision.Journal {
 		d.s.e.Lock.After(func() { d.stopWaiting(returns) })

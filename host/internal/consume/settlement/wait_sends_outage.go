@@ -26,14 +26,14 @@ const (
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm
-	due        time.Time // of the next check, or zero
+	due        time.Time // when the next check runs, or zero
 	congestion congestion
 	// transferring is held until the deliveries of a check are queued for the journal, so that a newer one
 	// cannot get there first. It is taken before the subscription's lock.
 	transferring sync.Mutex
 }
 
-// start makes sure that a check follows. The lock is held.
+// start schedules a check, unless one is already scheduled. The lock is held.
 func (w *outageWatch) start() {
 	switch {
 	case !w.due.IsZero():
@@ -44,7 +44,7 @@ func (w *outageWatch) start() {
 	}
 }
 
-// checkIn makes sure that a check follows within d. The lock is held.
+// checkIn schedules a check to run within d. The lock is held.
 func (w *outageWatch) checkIn(d time.Duration) {
 	if due := time.Now().Add(d); w.due.IsZero() || due.Before(w.due) {
 		w.due = due
@@ -114,7 +114,7 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 	for _, d := range overdue {
 		if d.inOutage.Urgent {
 			d.endNow()
-		} else { // wait for a publish in flight, which would be sent twice if it succeeded
+		} else { // let the publish in flight finish, or it could be sent twice
 			w.e.Lock.After(func() { d.stopWaiting(true) })
 		}
 	}
@@ -196,8 +196,8 @@ func (d *sends) onDeadline() {
 	}
 }
 
-// lastExcused returns the time from which the publish timeout counts. The timeout does not apply to a fixed
-// destination, or if the journal can store the publishes.
+// lastExcused returns the time from which the publish timeout counts. There is no timeout if the destination
+// does not depend on the message, or if the journal can store the publishes.
 func (d *sends) lastExcused() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -16,7 +16,7 @@ func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()
 	switch {
-	case len(unsent) > 0 && s.admission == passing: // the message was overtaking a running one of its key, so it cannot be retried here
+	case len(unsent) > 0 && s.admission == passing: // the message bypassed its key's running message, so it cannot be retried here
 		ending{s}.yield()
 	case len(unsent) > 0:
 		d.fail(unsent, outage)
@@ -97,7 +97,7 @@ func (d *sends) unsent() (failed []int, outage bool) {
 			continue
 		}
 		maybeSent := one.receipt.Status != frame.ReceiptRefused
-		if maybeSent && one.receipt.ID == 0 { // the host made up this receipt, so the plugin may still be reading the frame
+		if maybeSent && one.receipt.ID == 0 { // the receipt is not from the plugin, which may still be reading the frame
 			s.item.PinFrame()
 		}
 		if maybeSent && d.assumesSent() {

@@ -53,7 +53,7 @@ func (w verdictWait) resume(r core.Result, f *core.Fault) {
 	s.recycleItem()
 	s.e.Lock.Unlock()
 	s.run.fault = f
-	if s.run.step.Do == core.ActKeep { // the ack is part of that step
+	if s.run.step.Do == core.ActKeep { // the ack belongs to the ActKeep step
 		if r == core.ResultFailed || r == core.ResultStaleReturns {
 			s.e.log.line(slog.LevelWarn, core.LogDouble, &s.Delivery, &s.decision, &s.run)
 		} else {
@@ -83,7 +83,7 @@ func (w verdictWait) assumeSettled() bool {
 }
 
 func (w verdictWait) on(e event) {
-	// An unanswered ack may still take effect, so its copy must be accounted for.
+	// An unconfirmed ack may still take effect, so try to keep the copy that replaces the message.
 	if e == abandoned && (w.s.e.Phase() == Closed || !w.assumeSettled()) {
 		w.s.waiter.endWith(core.ResultCut)
 	}
