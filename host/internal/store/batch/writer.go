@@ -64,7 +64,7 @@ type Options[W any] struct {
 //  3. Close refuses all remaining and later writes.
 type Writer[W any] struct {
 	o               Options[W]
-	now, soon, read chan struct{} // wake the goroutine
+	now, soon, read chan struct{} // signaled by Wake, WakeSoon and WakeToRead
 	open            context.Context
 	close           context.CancelFunc
 	goroutine       sync.WaitGroup
@@ -167,7 +167,7 @@ func (w *Writer[W]) lockedStopped() bool {
 // applyOnly tries the writes that match, and returns all that are still not stored.
 func (w *Writer[W]) applyOnly(ctx context.Context, writes []W, match func(W) bool) []W {
 	if w.apply(ctx, slices.DeleteFunc(slices.Clone(writes), not(match))) != nil {
-		w.fullErr = nil // these writes must wait a second too
+		w.fullErr = nil // these writes failed too, so wait a second before any further try
 		return writes
 	}
 	return slices.DeleteFunc(writes, match)

@@ -25,7 +25,7 @@ const (
 	// leaseMargin is how much longer than the publish timeout a claim lasts.
 	leaseMargin = time.Minute
 
-	// The delays before a parked record is tried again.
+	// These constants set the delay before a parked record is tried again.
 	firstParkDelay = 5 * time.Second
 	maxParkDelay   = 5 * time.Minute
 	parkJitter     = 0.25

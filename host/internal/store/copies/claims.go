@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// The limits on the claimed records of one endpoint. A crash can duplicate that many.
+	// These constants limit the claimed records of one endpoint. A crash can duplicate up to that many.
 	claimMessages = 1024
 	claimBytes    = 16 << 20
 
@@ -21,8 +21,8 @@ const (
 
 // claims are the records that a BatchStore has taken from its journal.
 type claims struct {
-	records map[string]*Record // by ID, until they are removed or rescheduled
-	used    map[string]usage   // by endpoint
+	records map[string]*Record // the claimed records by ID, until they are removed or rescheduled
+	used    map[string]usage   // the number and size of the claimed records, by endpoint
 
 	// The keys of recently claimed records. After a crash between store and ack, the retry may be published
 	// and removed before the original fails again, so the journal can no longer detect the duplicate.
@@ -43,7 +43,7 @@ func (c *claims) room(endpoint string) usage {
 	return usage{claimMessages - used.messages, claimBytes - used.bytes}
 }
 
-// add returns false if the record is already claimed.
+// add registers a claimed record. It returns false if the record is already claimed.
 func (c *claims) add(r *Record) bool {
 	if c.records[r.ID] != nil {
 		return false

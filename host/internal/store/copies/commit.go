@@ -17,7 +17,7 @@ import (
 type write struct {
 	op     op
 	record *Record
-	// The schedule to store for the record.
+	// The next three fields are the values to store in the record's row.
 	due      time.Time
 	failures int
 	reason   string
@@ -57,8 +57,8 @@ func (b *BatchStore) enqueue(w write) {
 	b.writer.Wake()
 }
 
-// skip answers a save that needs no write, because it was withdrawn, or because its message is a
-// redelivery whose retry has already been claimed. The lock is held.
+// skip completes a save without writing, if the save was withdrawn or its message is a redelivery whose
+// retry has already been claimed. The lock is held.
 func (b *BatchStore) skip(w write) bool {
 	if w.op != opAdd && w.op != opAddLetter {
 		return false

@@ -56,7 +56,7 @@ func storeReceipt(err error) frame.Receipt {
 		return frame.Receipt{Status: frame.ReceiptConfirmed}
 	}
 	status := frame.ReceiptRefused
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, shared.ErrUnavailable) { // it may have been committed
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, shared.ErrUnavailable) { // the write may have been committed despite the error
 		status = frame.ReceiptUnknown
 	}
 	return frame.Receipt{Status: status, Fault: &core.Fault{

@@ -76,7 +76,7 @@ type published struct {
 	at time.Time
 }
 
-// do runs f once all goroutines are blocked.
+// do waits until all goroutines are blocked, and then calls f.
 func (w *world) do(f func()) {
 	synctest.Wait()
 	w.mu.Lock()
@@ -287,7 +287,7 @@ func (p *process) Recv([]frame.Receipt) ([]frame.Receipt, error) {
 
 func (*process) CloseSend() error { return nil }
 
-// withProcess runs a test in a bubble, on an empty journal.
+// withProcess runs a test in a synctest bubble, with a new process and an empty journal.
 func withProcess(t *testing.T, test func(t *testing.T, p *process)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, new(world).start(t)) })

@@ -14,8 +14,8 @@ import (
 const (
 	watchInterval = 500 * time.Millisecond
 
-	// A copy is missing once its reader has been idle for maxIdle, or maxPassed messages have overtaken it.
-	// maxPassed exceeds the queues of a default MQTT broker and the plugin together. It doubles each time
+	// A copy counts as missing once its reader has been idle for maxIdle, or maxPassed messages have overtaken it.
+	// maxPassed exceeds the queues of a default MQTT broker and the plugin together. That limit doubles each time
 	// the copy is resent, in case the broker's queue is longer.
 	maxIdle   = 5 * time.Second
 	maxPassed = 4096
@@ -40,7 +40,7 @@ type Reader interface {
 // absence is the evidence that a broker has dropped a copy. Elapsed time alone proves nothing,
 // because the copy may wait behind a slow or paused handler.
 type absence struct {
-	polled bool // its reader was polled after the receipt
+	polled bool // the copy's reader has been polled since the publish was confirmed
 	idle   time.Duration
 	passed uint64
 	resent int
@@ -96,7 +96,7 @@ func (p *pacer) observe(l *lane) (overtaken bool) {
 		overtaken = overtaken || !t.received && a.overtaken()
 	}
 	if l.inWindow < before {
-		l.window = min(2*l.window, maxWindow) // so that a backlog of expired copies passes quickly
+		l.window = min(2*l.window, maxWindow) // widen the window, so that a backlog of expired copies clears quickly
 	}
 	return overtaken
 }

@@ -119,7 +119,7 @@ func TestRetriesSurviveOutagesAndCrashes(t *testing.T) {
 					m.check()
 				}
 				m.do(func() { m.disk, m.broker = diskWorks, brokerConfirms })
-				time.Sleep(7 * time.Minute) // a publish timeout and the longest delay of a parked record
+				time.Sleep(7 * time.Minute) // long enough for a publish timeout plus the longest delay of a parked record
 				published := m.check()
 				for _, r := range m.messages {
 					if !r.acked || published[r.key] == 0 {

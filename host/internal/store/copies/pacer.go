@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// A window counts the copies that are published and have not reached a handler. It stays
+	// The window limits the copies that are published and have not yet reached a handler. It stays
 	// well below the 1,000 messages that MQTT brokers queue by default.
 	minWindow = 8
 	maxWindow = 256
@@ -56,7 +56,7 @@ type laneKey struct {
 // time. Otherwise it limits their rate, and the window counts the publishes that await a receipt.
 type lane struct {
 	key      laneKey
-	reader   Reader // nil unless the copies return through a broker
+	reader   Reader // the subscription that receives the copies; nil unless they return through a broker
 	waiting  []*Record
 	window   int
 	inWindow int

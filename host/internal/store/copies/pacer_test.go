@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// reader is the subscription that reads "back". It is busy unless idle is set.
+// reader is the subscription to the destination "back". It is busy unless idle is set.
 type reader struct {
 	idle   atomic.Bool
 	passed atomic.Uint64

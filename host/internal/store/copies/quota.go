@@ -17,12 +17,12 @@ const (
 	defaultMessages = 100_000
 	defaultBytes    = 256 << 20
 
-	// Memory use beside the message's own bytes.
+	// These constants estimate the memory used in addition to the message's own bytes.
 	recordBytes = 416
 	headerBytes = 48
 	taskBytes   = 1 << 10
 
-	// minTasks records may be published at a time even when the quota is used up.
+	// minTasks is how many records may be published at a time even when the quota is used up.
 	minTasks = 256
 
 	fullLogInterval = time.Minute
@@ -50,8 +50,8 @@ func (u usage) below(limit usage) bool { return u.messages < limit.messages && u
 // quota bounds the memory of waiting records.
 type quota struct{ limit, used usage }
 
-// admits reports whether o may add a record. If the quota is shared, one subscription may use only
-// three quarters of it.
+// admits reports whether the subscription o may add a record. If the quota is shared, one subscription may use
+// only three quarters of it.
 func (q *quota) admits(o *Sender, shared bool) bool {
 	share := usage{q.limit.messages - q.limit.messages/4, q.limit.bytes - q.limit.bytes/4}
 	return q.used.below(q.limit) && (!shared || o.used.below(share))
@@ -66,7 +66,7 @@ func (q *quota) add(o *Sender, messages int, size int64) {
 	o.used.add(messages, size)
 }
 
-// Size estimates the memory of a record of m that keeps extra more bytes alive. It adds
+// Size estimates the memory of a record that holds m, plus the given extra bytes. It adds
 // an eighth for the allocator's rounding.
 func Size(m *core.Message, extra int) int64 {
 	n := frame.Weight(m) + (len(m.Headers)+1)*headerBytes + extra

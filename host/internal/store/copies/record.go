@@ -23,7 +23,7 @@ import (
 // It refers to neither the delivery nor the plan that produced it.
 type Record struct {
 	Sender   *Sender
-	Endpoint string // of the destination; its name is Out.Message.Name
+	Endpoint string // the destination's endpoint; the destination's name is Out.Message.Name
 	Out      frame.Outgoing
 	Due      time.Time
 	// ID names the record's row. It is empty until a Store has saved it.
@@ -48,10 +48,10 @@ type Record struct {
 	Done func(Outcome)
 
 	withdrawn atomic.Bool
-	size      int64     // counted against the quota
+	size      int64     // the bytes counted against the quota
 	seq       uint64    // keeps records with equal due times in order
-	claimed   time.Time // when the pacer queued it
-	ticket    *Ticket   // set before the pacer schedules the record
+	claimed   time.Time // when the pacer queued the record
+	ticket    *Ticket   // tracks a copy that returns to this host; set before the pacer schedules it
 }
 
 // recordOf returns the record of a stored copy.
@@ -133,7 +133,7 @@ type Sender struct {
 	used    usage
 	pending int
 	refused time.Time // when a full quota was last logged
-	lost    int       // abandoned at shutdown and not yet reported
+	lost    int       // the number of copies abandoned at shutdown and not yet reported
 }
 
 // LogAbandoned logs that shutdown lost n of the sender's copies.

@@ -110,7 +110,7 @@ func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
 func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The lock guards size, because a missing copy is scheduled a second time.
+	// Set r.size under the lock, because a missing copy can be scheduled a second time.
 	r.size = Size(&r.Out.Message, len(r.Out.Carry)+extra)
 	if reserved > 0 {
 		s.quota.add(r.Sender, -1, -reserved)
@@ -144,7 +144,7 @@ func (s *Scheduler) Restore(r *Record) {
 		return
 	}
 	r.Retains, r.ResendUnknown = route.Caps.Retains, true
-	if route.Caps.Headers == core.HeadersNone { // the destination has no headers, so drop the ID header that a program without a host adds
+	if route.Caps.Headers == core.HeadersNone { // remove the ID header, which a program without a host always adds
 		r.Out.Message.Headers = r.Out.Message.Headers.Without(core.IDHeader)
 	}
 	if !s.Offloads() || !s.pacer.add(r, &route) {
@@ -170,8 +170,8 @@ func (s *Scheduler) Status() (status Status) {
 	return status
 }
 
-// Busy reports whether a host whose sources have ended still has retries to publish.
-// A parked record counts only if it was due at startup, and only for that one try.
+// Busy reports whether there are retries left to publish, so that a host whose sources have ended must not exit.
+// It ignores parked records, unless they were already due at startup and have not been tried since.
 func (s *Scheduler) Busy() bool {
 	status, paced := s.Status(), s.pacer.paced.Load()
 	s.mu.Lock()

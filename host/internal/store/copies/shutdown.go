@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// How long before the shutdown deadline waiting records are published early.
+// These constants set how long before the shutdown deadline the waiting records are published early.
 const (
 	flushLead          = time.Second
 	flushLeadPerRecord = 200 * time.Microsecond

@@ -44,10 +44,10 @@ type Status struct {
 	Waiting   int
 	Scheduled int // see host.JournalStats
 	Parked    int
-	Orphaned  int                        // for endpoints that are not configured
+	Orphaned  int                        // records for endpoints that are not configured
 	Writes    int                        // writes that have not finished
 	NextDue   time.Time                  // the earliest due time of an unclaimed record, or zero
-	Endpoints []journaltype.JournalStats // only configured endpoints; must not be modified
+	Endpoints []journaltype.JournalStats // the statistics of each configured endpoint; must not be modified
 	Err       error                      // why the journal does not work, or nil
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// sentBeforeShutdown, followed by a token, is the Reason of a row whose copy waits at the
-// broker. The next run expects that copy instead of publishing a duplicate.
+// sentBeforeShutdown starts the Reason of a row whose copy waits at the broker; the copy's token follows.
+// The next run expects that copy instead of publishing a duplicate.
 const sentBeforeShutdown = "published before the last shutdown, with the token "
 
 // Ticket links a published copy that will return to this host with its journal row. The row stays until
@@ -28,7 +28,7 @@ type Ticket struct {
 	// Guarded by the pacer's lock.
 	sent     bool
 	received bool
-	entered  time.Time // when the pacer began to count the copy as in flight; zero if it does not
+	entered  time.Time // when the copy entered the pacer's window; zero if it is not in the window
 	absence  absence
 }
 
@@ -71,7 +71,7 @@ func (s *Scheduler) Return(t *Ticket, settled bool) {
 		p.close(t)
 		p.mu.After(func() { s.remove(t.record, func() {}) })
 	case t.watched():
-		t.received = false // the broker will redeliver it, or findMissing will resend it
+		t.received = false // the broker will redeliver the copy, or findMissing will resend it
 	default:
 		p.close(t)
 		if !p.stopped && s.Offloads() {

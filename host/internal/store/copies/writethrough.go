@@ -28,7 +28,7 @@ type WriteThrough struct {
 	close, stopLoading context.CancelFunc
 
 	mu      monitor.Monitor
-	running int // goroutines
+	running int // the number of running goroutines
 }
 
 // NewWriteThrough returns a store on j.

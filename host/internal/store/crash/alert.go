@@ -14,7 +14,7 @@ const (
 	// maxSuspects is how many deliveries of each partition or queue are suspects after a crash. If the culprit
 	// comes later, it crashes the host again, and then has fewer messages ahead of it.
 	maxSuspects = 1024
-	// maxFeeds bounds the partitions that are tracked after a crash. Further ones of a subscription count as one.
+	// maxFeeds limits the partitions tracked after a crash. Beyond it, a subscription's partitions share one count.
 	maxFeeds = 4096
 )
 

@@ -54,13 +54,13 @@ type Guard struct {
 	marks    *marks
 	gate     *gate
 
-	alert atomic.Pointer[alert] // nil unless there was a recent crash
+	alert atomic.Pointer[alert] // the alert period that follows a crash; nil if there was no recent crash
 	// unsure is set after startup until each listed replica has proved to be alive. One of them
 	// may be this host's previous run.
 	unsure  atomic.Bool
 	crashed bool // Load found a crash
 
-	ctx    context.Context // of the tasks; ends at Close
+	ctx    context.Context // the context of the background tasks; Close cancels it
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
@@ -68,7 +68,7 @@ type Guard struct {
 	loadedAt time.Time
 	owner    int64       // the lease owner at the latest heartbeat
 	silent   int         // how many replicas were silent or crashed at that heartbeat
-	forget   *time.Timer // nil until a replica goes silent
+	forget   *time.Timer // the timer that forgetLater sets; nil until a replica goes silent
 }
 
 // NewGuard returns a guard. Load must return before the first message is handled.

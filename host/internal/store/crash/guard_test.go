@@ -21,7 +21,7 @@ type replica struct {
 	*crash.Watch
 	guard   *crash.Guard
 	journal *memjournal.Journal
-	frozen  atomic.Bool // its heartbeats do not reach the database
+	frozen  atomic.Bool // if set, the replica's heartbeats do not reach the database
 }
 
 func start(t *testing.T, db *memjournal.Database) *replica {

@@ -28,7 +28,7 @@ type marks struct {
 	store    Store
 	replicas shared.Membership // nil unless the journal is shared
 	log      *slog.Logger
-	inherits bool // load found marks of messages
+	inherits bool // at startup, the journal had crash marks of messages
 
 	mu      sync.Mutex
 	earlier map[string]int // the marks of earlier runs, if the journal is not shared
@@ -38,8 +38,8 @@ type marks struct {
 // runningMark is the mark of the running messages with one key. Identical messages share a key.
 type runningMark struct {
 	refs int           // calls that use the entry; guarded by marks.mu
-	turn chan struct{} // orders the writes, and guards the fields below
-	// messages counts the running messages, and count is the stored count.
+	turn chan struct{} // a one-slot lock that orders the writes and guards the fields below
+	// The number of running messages with this key, and the crash count that is stored for it.
 	messages, count int
 }
 
@@ -71,8 +71,8 @@ func (m *marks) known(key string) int {
 	return m.earlier[key]
 }
 
-// crashes returns how many crashes count against a key. If another replica has marked the key, that
-// replica may have just crashed, so crashes waits to find out. It fails only if ctx ends.
+// crashes returns how many crashes count against a key. If another replica has marked the key, the method
+// waits to learn whether that replica has crashed. It fails only if ctx ends.
 func (m *marks) crashes(ctx context.Context, key string) (int, error) {
 	if m.replicas == nil {
 		return m.known(key), nil
@@ -106,7 +106,7 @@ func (m *marks) begin(key string, count int) {
 	})
 }
 
-// release undoes begin. The message did not crash the host, so its earlier crashes no longer count.
+// release undoes marks.begin. The message did not crash the host, so its earlier crashes no longer count.
 func (m *marks) release(ctx context.Context, key string) {
 	m.update(ctx, key, func(r *runningMark) {
 		r.messages--

@@ -22,8 +22,8 @@ type partitions struct {
 }
 
 type partition struct {
-	arrived time.Time // when it was assigned; zero once every replica has sent a later heartbeat
-	latest  time.Time // its latest delivery
+	arrived time.Time // when the partition was assigned; zero once every replica has sent a later heartbeat
+	latest  time.Time // the time of its latest delivery
 }
 
 // doubtful records a delivery, and reports whether its partition may come from a crashed replica.

@@ -25,7 +25,7 @@ type Watch struct {
 type Delivery struct {
 	Scope    string
 	Received time.Time
-	Stored   bool // it comes from the journal
+	Stored   bool // the message comes from the journal
 	// Redelivered means that the broker's count shows an earlier delivery.
 	Redelivered bool
 	// Unsettled says when the broker hands a crashed replica's messages to the others.
@@ -146,7 +146,7 @@ func (m *Mark) DeleteLater() {
 
 // MessageID returns the message ID in a mark's key. It reports false for marks that belong to no message.
 func MessageID(key string) (string, bool) {
-	for range 2 { // the endpoint and the subscription
+	for range 2 { // skip the endpoint and the subscription
 		name, err := strconv.QuotedPrefix(key)
 		if err != nil {
 			return "", false

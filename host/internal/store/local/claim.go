@@ -115,8 +115,8 @@ func (q *Queue) setStarved(starved bool) (ahead int) {
 	return q.pace.get(time.Now())
 }
 
-// sizeClaim returns a claim for the entries of g, or for the ordinary due entries if g is nil. It returns
-// false if there is too little room for a claim to be worthwhile. waiting is Target.WaitingBytes.
+// sizeClaim returns a claim for the entries of g, or for the ordinary due entries if g is nil. It returns false
+// if there is too little room for a claim to be worthwhile. Pass Target.WaitingBytes as the argument waiting.
 func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now time.Time) (c localretry.Claim, ok bool) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()

@@ -17,13 +17,12 @@ type write struct {
 	queue  *Queue
 	entry  localretry.Entry
 	letter *localretry.DeadLetter
-	// blocks is the ordering key that this write blocks as soon as it is queued. frees is the key
-	// that it frees once it is committed. A key therefore never looks free while the journal
-	// still has one of its entries.
+	// A write blocks the ordering key w.blocks as soon as it is queued, and frees the key w.frees only once it
+	// is committed. A key therefore never looks free while the journal still has one of its entries.
 	blocks, frees string
-	done          func(error) // nil unless a delivery waits for the result
+	done          func(error) // receives the result; nil unless a delivery waits for it
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
-	check         *OwnerCheck // nil unless the write depends on owning its message
+	check         *OwnerCheck // confirms that this replica still owns the message; nil if not needed
 	repeated      bool        // a commit of this write has failed, but may have taken effect
 	finished      bool        // the entry that this write adds has already run and been removed
 }

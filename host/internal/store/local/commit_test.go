@@ -8,8 +8,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// A write is repeated after another replica has run its entries. Storing only the first entry again would
-// make it run after the second.
+// A write of two entries with one key is repeated after another replica has already run both. If only the first
+// entry were stored again, it would run after the second.
 func TestRepeatedWriteKeepsAFinishedEntryBehindAnEarlierOneOfItsKey(t *testing.T) {
 	writes := []write{
 		{op: opAdd, repeated: true, entry: localretry.Entry{Key: "first", OrderKey: "a"}},

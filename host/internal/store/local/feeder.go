@@ -35,7 +35,7 @@ type Feeder struct {
 
 	store   localretry.Store
 	shared  shared.Store  // nil unless replicas share the journal
-	newKey  func() string // nil unless replicas share the journal
+	newKey  func() string // generates unique entry keys; nil unless replicas share the journal
 	queues  map[core.Destination]*Queue
 	health  *batch.Health
 	orphans *lograte.Orphans
@@ -56,9 +56,9 @@ type Feeder struct {
 // Status describes a Feeder.
 type Status struct {
 	Waiting           int       // retries of the host's subscriptions
-	Scheduled         int       // their delayed messages, stored by a move between brokers
+	Scheduled         int       // delayed messages of those subscriptions, stored by a move between brokers
 	Orphaned          int       // entries of other subscriptions
-	OrphanedScheduled int       // the delayed messages among those
+	OrphanedScheduled int       // how many of the orphaned entries are delayed messages
 	NextDue           time.Time // when the next unclaimed entry should start, or zero
 	Busy              bool      // a write is pending, or an entry is running or scheduled to run
 	Err               error     // why the journal does not work, or nil

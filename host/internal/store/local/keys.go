@@ -13,7 +13,7 @@ type keyCounts struct {
 	seed    maphash.Seed
 	buckets map[uint32]int32
 	total   int // the sum of the buckets
-	surplus int // by how much total exceeded the journal's count at the latest comparison
+	surplus int // how far keyCounts.total exceeded the journal's count at the latest comparison
 }
 
 func newKeyCounts() keyCounts {

@@ -17,7 +17,7 @@ type OwnerCheck struct {
 
 	// Guarded by the feeder's lock.
 	withdrawn, lifted bool
-	cancelCommit      context.CancelCauseFunc // of the latest commit that included the write
+	cancelCommit      context.CancelCauseFunc // cancels the latest commit that included the write
 }
 
 // NewOwnerCheck returns a check for Add or AddDeadLetter. It returns nil unless the journal is shared.

@@ -40,7 +40,7 @@ type Queue struct {
 	// Guarded by the feeder's lock.
 	keys    keyCounts
 	stats   localretry.Stats
-	claimed map[string]struct{} // the IDs of entries that the subscription has and has not yet settled
+	claimed map[string]struct{} // the IDs of the claimed entries that are not yet settled
 	lookups lookups
 	bytes   int64 // the total size of the claimed messages
 	starved bool  // more entries were due than the subscription had room for

@@ -19,9 +19,9 @@ import (
 type Lookup struct {
 	queue *Queue
 	round uint64
-	asked time.Time       // when it got its first key
+	asked time.Time       // when the first key was added
 	keys  map[string]bool // true if the key is blocked
-	lease shared.Lease    // zero if the lookup failed; all keys then count as blocked
+	lease shared.Lease    // the lease at the time of the lookup; zero if that failed, and all keys then count as blocked
 	done  atomic.Bool
 }
 

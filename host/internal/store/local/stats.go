@@ -14,7 +14,7 @@ import (
 // maxStatsAge is how long busy rounds may reuse the stats of a shared journal.
 const maxStatsAge = 250 * time.Millisecond
 
-// roundStats returns the stats that show a round which queues have due entries.
+// roundStats returns the journal's statistics, from which a round learns which queues have due entries.
 func (f *Feeder) roundStats(ctx context.Context) ([]localretry.Stats, error) {
 	if f.canReuseStats() {
 		return f.stats, nil
@@ -52,7 +52,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 	}
 	f.stats, f.statsReadAt = stats, time.Now()
 	orphans := make(lograte.OrphanCounts)
-	defer f.orphans.Update(orphans) // after the lock is released
+	defer f.orphans.Update(orphans) // deferred, so that it runs after the lock is released
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.orphaned, f.orphanedScheduled = 0, 0

@@ -69,7 +69,7 @@ func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+
 // room returns how many of the destination's waiting entries may be claimed now. All destinations share half
 // of the subscription's limits, so that a slow link leaves room for other retries.
 //
-// budgeted is the subscription's share of the memory budget. The waiting bytes do not count against it.
+// The argument budgeted is the subscription's share of the memory budget, which excludes the waiting bytes.
 func (g *waitGroup) room(groups int, budgeted, waiting int64) usage {
 	parts := 2 * groups
 	bytes := min(max(budgeted/int64(parts), 1)+waiting, int64(maxBytes/parts))
@@ -98,7 +98,7 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 
 // dueGroups returns the destinations whose waiting entries may be claimed now, and when the next other one is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
-	// Go backward, so that a topic's group comes before its endpoint's group, which has the topic's newer entries.
+	// Iterate backward, so that a topic's own group precedes its endpoint's group, which has the topic's newer entries.
 	for _, w := range slices.Backward(stored.Waits(*s)) {
 		if !w.Ready {
 			continue

@@ -43,22 +43,22 @@ func (p permit) expired(now time.Time) bool { return !now.Before(p.until) }
 // limit is one host's part of a named limit.
 type limit struct {
 	bucket   shared.Bucket
-	validity time.Duration  // of a permit
+	validity time.Duration  // how long a permit is valid
 	store    shared.Buckets // nil if the limit is for this host alone
-	local    *rate.Limiter  // used instead of store if that is nil, or fails during shutdown
+	local    *rate.Limiter  // an in-memory limiter, used if the store is nil or fails during shutdown
 	log      *slog.Logger
-	wake     chan struct{} // a pacer has begun to wait
+	wake     chan struct{} // signaled when a pacer begins to wait
 	stopping atomic.Bool
 
-	roundTrip time.Duration // the duration of the previous query; only reserve uses it
+	roundTrip time.Duration // the duration of the previous query; only the method reserve uses it
 
 	mu        sync.Mutex
-	spare     []permit // earliest first
-	waiting   []*Pacer // in the order in which they get permits
-	used      int      // permits used since the previous call of demand
+	spare     []permit // the unused permits, earliest first
+	waiting   []*Pacer // the pacers that wait for a permit, in the order they are served
+	used      int      // the permits used since limit.demand was last called
 	lastUse   time.Time
-	nextQuery time.Time // in the past while a pacer waits for a running query
-	err       error     // of the latest query
+	nextQuery time.Time // when the next query is due; in the past while a pacer waits for a running query
+	err       error     // the error of the latest query
 }
 
 func newLimit(b shared.Bucket, store shared.Buckets, log *slog.Logger) *limit {
@@ -79,7 +79,7 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 // Pacer gives one subscription its permits. It is safe for concurrent use.
 type Pacer struct {
 	limit *limit
-	next  permit // guarded by the limit's lock
+	next  permit // the pacer's next permit; guarded by the limit's lock
 }
 
 // Take returns 0 if a delivery may start now, or else how long to wait before asking again.
@@ -102,7 +102,7 @@ func (p *Pacer) Take(now time.Time) time.Duration {
 	}
 }
 
-// nextPermit returns an expired permit if there is none. It needs the lock.
+// nextPermit returns the next permit, or an expired one if none is left. The caller holds the lock.
 func (l *limit) nextPermit(now time.Time) (p permit) {
 	if l.store == nil || l.err != nil && l.stopping.Load() {
 		from := now.Add(l.local.ReserveN(now, 1).DelayFrom(now))
@@ -211,8 +211,8 @@ func (l *limit) reserve(ctx context.Context, n int) ([]permit, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rate limit %q: %w", l.bucket.Name, err)
 	}
-	// Shorten the permits by the time that this query took beyond the previous one. Counting
-	// all of its time would leave no valid permit if the database is distant.
+	// Shorten the permits only by how much longer this query took than the previous one. Subtracting its
+	// whole duration would leave no valid permit if the database is distant.
 	now := time.Now()
 	age := max(now.Sub(sent)-l.roundTrip, 0)
 	l.roundTrip = now.Sub(sent)

@@ -58,8 +58,8 @@ func TestReplicasUseTheRateWithoutExceedingIt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		rate, burst       int
 		handlers          each
-		roundTrip, hiccup time.Duration // the hiccup delays every 50th reply
-		total, least      int           // deliveries per second, of all replicas together and of the slowest one
+		roundTrip, hiccup time.Duration // the journal's latency, and an extra delay for every 50th reply
+		total, least      int           // deliveries per second for all replicas together, and for the slowest replica
 	}{
 		"alone at 10":               {10, 1, each{0}, ms, 0, 9, 9},
 		"alone at 30":               {30, 1, each{0}, ms, 0, 28, 28},

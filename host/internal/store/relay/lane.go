@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// parkDelay is when a parked message is tried again.
+// parkDelay is how long a parked message waits before it is tried again.
 const parkDelay = 5 * time.Second
 
 // lane publishes one batch of outbox messages for a destination or key (see shared.Outbox), until an outage
@@ -37,8 +37,8 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 	dedups := l.p.Caps.Dedups
 	for i := range messages {
 		m := &messages[i]
-		// The broker may keep a duplicate of a message without a deduplication token. Clear the later tokens too,
-		// so that the later messages are also repeated and the duplicate does not end up last.
+		// A message without a deduplication token can be duplicated at the broker. Clear the tokens of the later
+		// messages, so that they are repeated too and the duplicate does not arrive last.
 		dedups = dedups && m.Token != ""
 		if !dedups {
 			m.Token = ""

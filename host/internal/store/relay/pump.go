@@ -55,16 +55,16 @@ type pump struct {
 	active  atomic.Bool   // publishes may be in flight; see Relay.Publishing
 	chains  atomic.Uint64 // the latest chain's ID
 
-	lastWrite atomic.Int64  // in Unix nanoseconds
+	lastWrite atomic.Int64  // the time of the latest outbox write, in Unix nanoseconds
 	written   chan struct{} // signaled by a write after quietGap
 
-	// Used by run alone.
+	// Only the goroutine of pump.run uses these fields.
 	busy      map[int64]load // the outbox queues whose batch is being published or deleted
 	finished  []result       // the batches whose results must be recorded
 	resting   rests
-	nextRead  time.Time // zero if messages are probably waiting
+	nextRead  time.Time // when to read the outbox again; zero if messages are probably waiting
 	awaited   time.Time // the time of a write that no read has found yet, or zero
-	term      *term     // of the current round
+	term      *term     // the term of the current round
 	laneBytes int64     // the expected size of the next batch of outbox messages
 
 	// The keys of one unresponsive destination could use up maxLanes. So keys with an overdue receipt do not
@@ -84,7 +84,7 @@ type result struct {
 	tenure  tenure
 	done    []stored.Outgoing
 	blocked *stored.Outgoing // the oldest message that an outage has stopped, or nil
-	outage  publish.Outcome  // of that message
+	outage  publish.Outcome  // the outcome of the blocked message's publish
 	backlog bool             // the outbox queue probably has more messages
 }
 
@@ -96,7 +96,7 @@ func newPump(r *Relay, e Endpoint) *pump {
 	}
 }
 
-// onWrite may be called from any goroutine.
+// onWrite notes that this process has written to the outbox. It may be called from any goroutine.
 func (p *pump) onWrite() {
 	now := time.Now().UnixNano()
 	if time.Duration(now-p.lastWrite.Swap(now)) >= quietGap {
@@ -104,7 +104,7 @@ func (p *pump) onWrite() {
 	}
 }
 
-// awaitWrite brings the next read forward.
+// awaitWrite schedules an early read of the outbox, to find a message that was just written.
 func (p *pump) awaitWrite() {
 	p.awaited = time.Now()
 	if soon := p.awaited.Add(firstLook + p.restCost()); soon.Before(p.nextRead) {
@@ -168,7 +168,7 @@ func (p *pump) round() (time.Duration, error) {
 	p.active.Store(!moving || len(p.busy) > 0)
 	p.term = p.role.lead()
 	if p.term == nil || !p.Ready() || moving {
-		p.resting.clear() // the next relay reports these failures, or the endpoint's own outage or move does
+		p.resting.clear() // stop reporting these failures; another relay, the outage or the move is reported instead
 		return idleInterval, nil
 	}
 	if down, _ := p.Window.Outage(); down {

@@ -53,7 +53,7 @@ type Options struct {
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.
 type Relay struct {
 	Options
-	running, open, watching context.Context // until Stop, Abandon and Close
+	running, open, watching context.Context // cancelled by Stop, Abandon and Close, respectively
 	stop, abandon, close    context.CancelFunc
 	goroutines              sync.WaitGroup // all goroutines that publish
 	watchers                sync.WaitGroup // see role.watch
@@ -138,7 +138,7 @@ func (r *Relay) Stop(ctx context.Context) {
 		r.stop()
 		ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 		defer cancel()
-		_ = monitor.Join(ctx, r.goroutines.Wait) // unrecorded messages are published again
+		_ = monitor.Join(ctx, r.goroutines.Wait) // after a timeout, messages without a recorded result are published again
 	}
 }
 

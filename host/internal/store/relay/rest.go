@@ -30,10 +30,10 @@ type rests struct {
 	due []*rest // the outbox queues that may be tried again now
 }
 
-// rest is one outbox queue's wait for a failing destination. It lasts until one of its messages is done.
+// rest is one outbox queue's wait for a failing destination. It lasts until a message leaves that queue.
 type rest struct {
 	lane   int64
-	name   string // of the failing destination
+	name   string // the name of the failing destination
 	waiter *publish.Waiter
 	delays backoff.Sequence
 }
@@ -93,7 +93,7 @@ func (rs *rests) takeDue(n int) (lanes []int64) {
 	return lanes
 }
 
-// putBack requests another retry for an outbox queue that could not use its last one.
+// putBack requests another retry from the rate limiter, for an outbox queue that could not use its turn.
 func (rs *rests) putBack(lane int64) { rs.lanes[lane].waiter.Retry(0) }
 
 // end ends an outbox queue's wait for its destination, if it has one.

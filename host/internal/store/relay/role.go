@@ -29,7 +29,7 @@ type role struct {
 	r *Relay
 
 	mu           sync.Mutex
-	term         *term // nil unless publishes of this replica may be in flight
+	term         *term // the current term; nil unless this replica may have publishes in flight
 	resignations int
 	resignedAt   time.Time
 }
@@ -93,7 +93,7 @@ func (ro *role) tenure() tenure {
 	return tenure{owner, ro.resignations}
 }
 
-// watch ends t once the replica may no longer publish. The pump cannot, because its journal call may hang.
+// watch ends t once the replica may no longer publish. The pump cannot do that, because its journal call may hang.
 func (ro *role) watch(t *term) {
 	for ro.lasts(t) {
 		if !backoff.Sleep(ro.r.watching, idleInterval) {

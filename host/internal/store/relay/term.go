@@ -100,7 +100,7 @@ func (t *term) overdueKeys() (lanes map[int64]bool, destinations map[string]bool
 	return lanes, destinations
 }
 
-// interrupt withdraws the last task first, so that a chain has no gap.
+// interrupt interrupts the tasks in reverse order, so that a chain has no gap.
 func interrupt(tasks []*publish.Task) {
 	for _, t := range slices.Backward(tasks) {
 		t.Interrupt(core.ResultCut)

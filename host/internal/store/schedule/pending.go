@@ -18,7 +18,7 @@ func (e *WriteError) Unwrap() error { return e.Err }
 
 // Pending holds the results of the changes from one call of Writer.Begin.
 type Pending struct {
-	results chan result // has room for each change
+	results chan result // buffered to hold one result for each change
 }
 
 type result struct {

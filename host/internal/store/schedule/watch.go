@@ -39,10 +39,10 @@ type Watch struct {
 
 	mu       sync.Mutex
 	waiting  bool                 // the latest poll found messages
-	polled   time.Time            // when that poll began
-	expected time.Time            // only a poll that begins after this can show that no message waits
+	polled   time.Time            // when the latest poll began
+	expected time.Time            // a message may be waiting, unless a poll that began after this time found none
 	due      map[string]time.Time // see Due
-	stuck    map[string]time.Time // the due time of a message that a claim did not get
+	stuck    map[string]time.Time // by endpoint, the due time of a message that a claim failed to get
 }
 
 // NewWatch returns a watch that has not started.
@@ -136,7 +136,7 @@ func (w *Watch) Claim(ctx context.Context, c journaltype.JournalClaim) (claimed 
 	return claimed, err
 }
 
-// poll returns when to poll again. The store reports its own failures.
+// poll looks for due messages, and returns the delay until the next poll. The store reports its own failures.
 func (w *Watch) poll(endpoints []string) (wait time.Duration) {
 	ctx, cancel := context.WithTimeout(w.open, batch.Timeout)
 	defer cancel()

@@ -44,7 +44,7 @@ type Writer struct {
 	queue  []*request
 	closed bool
 
-	locked []*lockedName // in the order of their next tries; used by run alone
+	locked []*lockedName // the locked names, in the order of their next tries; only Writer.run uses it
 }
 
 type request struct {
@@ -60,7 +60,7 @@ type lockedName struct {
 	nextTry  time.Time
 }
 
-// NewWriter returns a writer that queues changes until Start. It calls stored with the due time of each
+// NewWriter returns a writer that queues changes until Start. It passes the callback the due time of each
 // message that it may have stored.
 func NewWriter(store Store, stored func(due time.Time)) *Writer {
 	w := &Writer{store: store, stored: stored, wake: make(chan struct{}, 1)}
@@ -145,7 +145,7 @@ func (w *Writer) takeQueued() []*request {
 	return taken
 }
 
-// takeLocked returns the requests of one locked name that is due, and only one, because a try can be slow.
+// takeLocked returns the requests for one locked name that is due. It takes only one name, because a try can be slow.
 func (w *Writer) takeLocked() []*request {
 	if len(w.locked) == 0 || time.Now().Before(w.locked[0].nextTry) {
 		return nil

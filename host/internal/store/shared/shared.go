@@ -100,7 +100,7 @@ func (m *Member) Served() []core.Destination {
 type View struct {
 	At       time.Time // when the heartbeat began
 	Lease    Lease
-	Replicas []Replica // the live ones, oldest first
+	Replicas []Replica // the live replicas, oldest first
 	Pauses   map[core.Destination]Pause
 	// Sources is the record of sources, which includes the moves. It is nil if the schema has none.
 	Sources *sources.Record
@@ -128,9 +128,9 @@ type View struct {
 
 // LockWait describes the lock that has held up the most transactions for 10 s or longer.
 type LockWait struct {
-	Waiting int       // transactions; for a table of the journal, also those of other replicas
-	Since   time.Time // when the first began to wait
-	Lock    string    // such as `a row of table orders`
+	Waiting int       // the number of waiting transactions; for a journal table, on all replicas
+	Since   time.Time // when the first transaction began to wait
+	Lock    string    // describes the lock, such as `a row of table orders`
 	Holder  string    // such as `session 4711 (user app, psql, idle in transaction)`, without its query
 }
 
@@ -138,7 +138,7 @@ type LockWait struct {
 type Lease struct {
 	// Owner identifies the replica. It changes if the others have taken over its work.
 	Owner int64
-	Until time.Time // by this process's monotonic clock, a margin before any takeover
+	Until time.Time // the end of the lease on this process's monotonic clock, safely before any takeover
 }
 
 // Valid reports whether the lease has not run out.
@@ -151,7 +151,7 @@ type Replica struct {
 	Started, Seen time.Time
 	Endpoints     []string
 	Subscriptions []core.Destination
-	Problems      []byte // see Member
+	Problems      []byte // the encoded health problems; see Member.Problems
 }
 
 // Live converts replicas to the type that the record of sources uses.
@@ -216,8 +216,8 @@ func IsKeyLane(lane int64) bool { return lane < KeyLanes }
 
 // InboxOptions are the settings of a subscription's inbox transactions.
 type InboxOptions struct {
-	Retention time.Duration // of the marks
-	Isolation string        // as in SQL, in lower case; empty for the default
+	Retention time.Duration // how long the inbox keeps the marks
+	Isolation string        // the SQL isolation level, in lower case; empty for the default
 }
 
 // InboxTx is the transaction of one handler call.
@@ -243,8 +243,8 @@ type InboxTx interface {
 	Rollback()
 }
 
-// NewKeys returns a source of unique keys for entries that have none. A commit whose reply is
-// lost is repeated, and only a key keeps the repetition from being stored.
+// NewKeys returns a generator of unique keys for entries that have none. If a commit's reply is lost, the
+// commit is repeated, and only a key prevents a duplicate entry.
 func NewKeys() func() string {
 	prefix, n := GeneratedKey+rand.Text()[:16], new(atomic.Uint64)
 	return func() string { return fmt.Sprintf("%s%012x", prefix, n.Add(1)) }
