@@ -19,7 +19,7 @@ func (w *Window) admit() {
 	}
 	w.admitFrom(&w.copies, w.limit(KindCopy))
 	w.admitFrom(&w.others, w.limit(KindApplication))
-	for d := range w.queueing { // again, because admitFrom may have queued publishes for these destinations
+	for d := range w.queueing { // check again, because admitFrom may have queued more publishes
 		w.admitQueued(d)
 		w.admitDeferred(d)
 	}

@@ -29,7 +29,7 @@ type conn struct {
 	ready         queue
 	sent          map[uint64]*Item
 	lastID        uint64
-	lastSwept     uint64   // lastID at the latest sweep
+	lastSwept     uint64   // the value of lastID at the latest sweep
 	firstAnswered uint64   // the lowest ID with a receipt since the latest sweep, or 0
 	early         []answer // receipts of publishes that the writer is still reading
 
@@ -42,7 +42,7 @@ type connState uint8
 
 const (
 	connOpen    connState = iota
-	connClosing           // half-close once ready is empty
+	connClosing           // half-close the stream once all ready publishes are written
 	connDetached
 )
 
@@ -113,8 +113,8 @@ func (c *conn) awaitReader(err error) {
 	<-c.ended
 }
 
-// written ends the writer's use of a batch and returns the receipts that had to
-// wait for it: a receiver may reuse a message's memory once it has the receipt.
+// written marks a batch as sent, and returns the receipts that were held back while it was being written.
+// A receiver may reuse a message's memory as soon as it has the receipt.
 func (c *conn) written(batch []*Item, answers []answer) []answer {
 	w := c.w
 	w.mu.Lock()

@@ -20,7 +20,7 @@ type Delayer interface {
 // so that a failing journal does not delay other publishes.
 type delayed struct {
 	queued, storing queue
-	messages        int // the length of storing
+	messages        int // the number of publishes in the storing queue
 	bytes           int64
 }
 
@@ -47,7 +47,7 @@ func (w *Window) onStored(p *Item, r frame.Receipt) {
 	if w.closed { // Close has already delivered the receipt
 		return
 	}
-	if r.Status == frame.ReceiptConfirmed { // counted and metered later, when it is published
+	if r.Status == frame.ReceiptConfirmed { // the counters and metrics include the message only when it is published
 		w.pass(p, r)
 	} else {
 		w.fail(p, r)

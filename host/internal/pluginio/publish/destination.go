@@ -23,10 +23,10 @@ const (
 // destination is the state of a destination that has recently failed or been slow. Healthy
 // destinations are not tracked.
 type destination struct {
-	name, family string // never change
+	name, family string // the name and its pattern (see familyOf); both are immutable
 
-	updated time.Time // when it last failed or was slow
-	expires time.Time // when it is forgotten if it is idle
+	updated time.Time // when the destination last failed or was slow
+	expires time.Time // when to forget the destination, if it is idle
 	ofCopy  bool      // the latest failure was of a retry copy or dead letter
 	refusals
 	slowness
@@ -34,7 +34,7 @@ type destination struct {
 	outbox  *blockedOutbox // nil unless outbox messages wait for this destination
 
 	warned      time.Time // when a failure was last logged
-	unrecovered bool      // the recovery from that failure is not logged yet
+	unrecovered bool      // a failure was logged, and its recovery has not been
 }
 
 // queueing reports whether publishes may be in the destination's own queues.

@@ -33,9 +33,9 @@ type Failure struct {
 	Name     string
 	Err      error
 	Since    time.Time
-	Latest   time.Time // when it last refused a message or was silent
-	Waiting  int       // publishes in memory that wait for it
-	Awaited  bool      // it has a Waiter
+	Latest   time.Time // when the destination last refused a message or was found silent
+	Waiting  int       // the number of publishes in memory that wait for the destination
+	Awaited  bool      // the destination has a Waiter
 	Copy     bool      // the latest failure was of a retry copy or dead letter
 	OutboxID string    // the message that blocks the destination's outbox, if any
 	Unlisted int       // how many of the endpoint's failing destinations Failing has left out
@@ -107,7 +107,7 @@ func (w *Window) Failing() []Failure {
 type candidate struct {
 	d        *destination
 	since    time.Time
-	inMemory bool // publishes in memory wait for it
+	inMemory bool // publishes in memory wait for the destination
 	rank     int  // its position among the destinations with its name pattern, oldest failure first
 }
 
@@ -186,7 +186,7 @@ func (d *destination) describe() Failure {
 // warnings counts an endpoint's warnings about destinations.
 type warnings struct {
 	since time.Time // the start of the current logInterval
-	count int       // includes those that were not logged
+	count int       // the warnings in this interval, including suppressed ones
 }
 
 // logFailure logs one warning per failure. A warning that the endpoint's limit suppresses can still

@@ -10,7 +10,7 @@ import (
 )
 
 // maxFlights limits how many receipts are kept for stored messages. Some are never collected, because an
-// operator cancels the message or another replica claims it. It is well above what all windows have in flight.
+// operator cancels the message or another replica claims it. The limit is well above the publishes in flight.
 const maxFlights = 1 << 16
 
 // flight is a publish that was in flight when its message was stored in the journal. A plugin cannot
@@ -56,8 +56,8 @@ func (w *Window) startFlight(p *Item) {
 	w.flights[w.lastFlight] = new(flight)
 }
 
-// endFlight handles the receipt of a publish whose message has gone to the journal. If the stored message is
-// already waiting for that receipt, it gets it now. Otherwise the receipt is kept for join.
+// endFlight handles the receipt of a publish whose message has gone to the journal. It passes the receipt to the
+// stored message if that is already waiting, and otherwise keeps the receipt for Window.join.
 func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	f := w.flights[left.Tries.Flight]
 	f.answered, f.receipt, f.blame, f.suspicion = true, r, w.blame(r), left.Tries.Suspicion
@@ -89,7 +89,7 @@ func (w *Window) join(p *Item) bool {
 	return true
 }
 
-// takeFlight makes the finished earlier publish f the latest try of p.
+// takeFlight records the finished publish f, made before p was stored, as the latest try of p.
 func (w *Window) takeFlight(p *Item, f *flight) {
 	delete(w.flights, p.Tries.Flight)
 	p.stage, p.Tries = stageQueued, stored.Tries{Suspicion: f.suspicion}

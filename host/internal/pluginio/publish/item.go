@@ -15,7 +15,7 @@ import (
 // sent again once it has its receipt or was cancelled.
 type Item struct {
 	Out      frame.Outgoing   // the window sets ID
-	Caps     *core.Publishing // of the destination; if nil, the Delayer is not used
+	Caps     *core.Publishing // the destination's capabilities; if nil, the Delayer is not used
 	Kind     Kind
 	More     bool // more publishes follow, so this one may wait briefly to share their frame
 	Receiver Receiver
@@ -34,12 +34,12 @@ type Item struct {
 	abandoned  bool          // Cancel was called after the publish was sent
 	resent     bool          // an earlier try may have been sent
 	connected  bool          // the plugin has had a connection during the latest try
-	advanced   time.Time     // when a publish ahead of it last got a receipt
-	receipt    frame.Receipt // kept for Leave, which can be called before the Receiver gets it
-	window     *usage        // the window that counts it while it is in flight
-	seq        uint64        // orders the publishes that wait
+	advanced   time.Time     // when an earlier publish last got a receipt
+	receipt    frame.Receipt // the receipt, kept because Leave can be called before the Receiver gets it
+	window     *usage        // the window that counts this publish while it is in flight
+	seq        uint64        // a sequence number that keeps waiting publishes in order
 	size       int64
-	queuedAt   time.Duration // since the window was created; only set for Options.Answered
+	queuedAt   time.Duration // when it was queued, relative to the window's creation; set only for Options.Answered
 	written    chan struct{} // closed when the writer is done with Out; nil unless awaited
 	list       *queue
 	next, prev *Item
@@ -50,8 +50,8 @@ type Kind uint8
 
 // The kinds of publishes.
 const (
-	KindApplication Kind = iota // outside a handler
-	KindHandler                 // a handler's result depends on it
+	KindApplication Kind = iota // a publish from outside a handler
+	KindHandler                 // a publish that a handler's result depends on
 	KindCopy                    // a retry or dead letter: may fill the window, and waits for a plugin restart
 )
 
@@ -70,7 +70,7 @@ const (
 	stageSending       // the writer is reading it
 	stageEarly         // the writer is reading it, and its receipt has arrived
 	stageSent          // waiting for its receipt
-	stageJoined        // waiting for the receipt of a publish from before it was stored
+	stageJoined        // waiting for the receipt of an earlier try, made before the message was stored
 	stageStoring       // with the Delayer
 	stageDone          // answered or cancelled
 )
@@ -113,7 +113,7 @@ func (u *usage) below(limit usage) bool { return u.messages < limit.messages && 
 // Counts tallies publishes by receipt. Cancelled publishes are not counted.
 type Counts struct {
 	Confirmed uint64
-	Refused   uint64 // by the transport, or because the endpoint was down
+	Refused   uint64 // refused by the transport, or because the endpoint was down
 	Unknown   uint64 // may have been sent
 	Missing   uint64 // a gauge: queued or awaiting a receipt
 }

@@ -15,17 +15,17 @@ const linkLag = 100 * time.Millisecond
 
 // outage holds the publishes that wait for the plugin to restart or reconnect.
 //
-// A disconnected plugin may still accept messages, as a fan-out without peers does. The window therefore
-// sends it one at a time, until a publish fails for lack of a connection.
+// A disconnected plugin may still accept messages, as a fan-out socket without peers does. The window therefore
+// sends messages one at a time, until a publish fails for lack of a connection.
 type outage struct {
-	suspended    queue // in the order of Send
+	suspended    queue // publishes that wait for a connection, in the order of Send
 	doubtful     queue // refused publishes that wait briefly for a report of a lost connection
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
 	lossWeight   uint8       // added to Tries.Suspicion of each publish that the current connection loses
-	lag          *time.Timer // nil unless it is running
-	began, ended time.Time   // of the last outage
-	lost         *core.Fault // nil unless the endpoint is lost permanently
+	lag          *time.Timer // the timer for linkLag; nil unless it is running
+	began, ended time.Time   // when the last outage began and ended
+	lost         *core.Fault // why the endpoint has failed permanently, or nil
 }
 
 // SetConnected notes the state of the plugin's connection to its broker.

@@ -15,18 +15,18 @@ import (
 // They are sent one at a time, because a nearly full queue could refuse one and accept the next.
 // This continues until every publish that was waiting at the last refusal is confirmed.
 type refusals struct {
-	fault         *core.Fault // of the last refusal; nil once a message is accepted
+	fault         *core.Fault // the fault of the last refusal; nil once a message is accepted
 	firstRefused  time.Time   // the first refusal since the last accepted message; only valid with fault
-	refusingSince time.Time   // like firstRefused, but it stays while deferred publishes drain
+	refusingSince time.Time   // like firstRefused, but kept until the deferred publishes are all sent
 	refusedID     string      // the ID of the message that blocks the others, in case it is the cause
-	deferred      queue       // in the order of Send
+	deferred      queue       // the waiting publishes, in the order of Send
 	probe         *Item       // the deferred publish that is in flight
 	lastDeferred  uint64      // publishes up to this seq are sent one at a time
 
 	delays  backoff.Sequence
 	retryAt time.Time
 	turn    *turn // the rate limiter's slot for the next probe; nil once it is granted
-	mayTry  bool  // the slot was granted
+	mayTry  bool  // the rate limiter has allowed the next probe
 }
 
 func newRefusals() refusals {
@@ -77,7 +77,7 @@ func (w *Window) deferredQueue(d *destination) *queue {
 	return &d.deferred
 }
 
-// deferRefused keeps a sent publish for another try if its destination is to blame for its receipt.
+// deferRefused keeps a failed publish for another try if its destination caused the failure.
 func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
 	d := w.destinationOf(p)
 	if r.Status == frame.ReceiptConfirmed || d == nil || !d.defers(p) || w.blame(r) != BlameDestination || w.ended() != nil {

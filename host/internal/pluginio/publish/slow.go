@@ -22,8 +22,8 @@ const (
 type slowness struct {
 	slow       bool
 	used       usage
-	queued     queue     // waiting for room, in the order of Send
-	answeredAt time.Time // the latest receipt for this destination, or for a publish queued ahead of it
+	queued     queue     // publishes that wait for room in the window, in the order of Send
+	answeredAt time.Time // when this destination, or a publish queued ahead of it, last got a receipt
 }
 
 func (s *slowness) silent() bool {
@@ -61,7 +61,7 @@ func (w *Window) sweep() {
 		switch {
 		case d.slow && !slow[d]:
 			w.endSlow(d)
-		case d.slow && w.interrupted(): // the connection explains the silence
+		case d.slow && w.interrupted(): // the connection is interrupted, so the destination is not at fault
 			d.answeredAt = time.Now()
 		case d.silent():
 			w.logFailure(d)
@@ -133,7 +133,7 @@ func (w *Window) noteAdvance(slow map[*destination]bool) {
 		return
 	}
 	w.answeredAt = time.Now()
-	for p := c.ready.first; p != nil; p = p.next { // the writer has yet to take these
+	for p := c.ready.first; p != nil; p = p.next { // these publishes have not been written to the stream yet
 		p.advanced = w.answeredAt
 	}
 	overtaken := make(map[*destination]bool)

@@ -13,8 +13,8 @@ const (
 	strongLoss   = 4 // added if the connection had confirmed nothing
 	weakLoss     = 1 // added if the connection had confirmed other publishes
 	maxSuspicion = 4 * strongLoss
-	// Once a publish with a score of clearsOthers or more is confirmed, the connection is known to break for other
-	// reasons. A harmful message also takes other publishes down with it, but rarely the same one twice.
+	// If a publish with a score >= clearsOthers is confirmed, the connection must be breaking for other reasons.
+	// A harmful message also causes the loss of other publishes, but rarely the same one twice.
 	clearsOthers = strongLoss + weakLoss
 )
 

@@ -61,11 +61,11 @@ type Task struct {
 	mu        monitor.Monitor
 	state     taskState
 	alarm     clock.Alarm
-	due       time.Time // of the alarm; zero if it is not set
+	due       time.Time // when the alarm fires; zero if it is not set
 	tries     uint64
 	current   *Item
 	waiter    *Waiter     // nil until the task waits for the retry rate limit
-	interrupt core.Result // ResultDone if not interrupted
+	interrupt core.Result // the result passed to Interrupt; ResultDone if there is none
 	outcome   Outcome
 	expected  bool // the message was added to Window.Retries
 }
@@ -73,12 +73,12 @@ type Task struct {
 // Outcome is how a Task ended.
 type Outcome struct {
 	Result    core.Result
-	Fault     *core.Fault // of the last try
+	Fault     *core.Fault // the fault of the last try
 	Unrouted  bool        // confirmed, but the destination has no reader
 	Outage    bool        // the task ended because of an outage; see Task.LeaveOutages
-	Blame     Blame       // for Fault; only valid with Outage
+	Blame     Blame       // what caused Fault; only valid if Outage is set
 	MaybeSent bool        // a try has had no conclusive receipt
-	Resent    int         // inconclusive receipts before Result
+	Resent    int         // how many receipts with an unknown result led to another try
 }
 
 type taskState uint8
@@ -143,7 +143,7 @@ func (t *Task) try() {
 		return
 	}
 	if m := &t.Message; t.tries == 1 && m.Purpose == uint8(transportpb.Purpose_PURPOSE_RETRY) && m.DeliverAfter == 0 {
-		t.expected = true // before it is sent, because the delivery can precede the receipt
+		t.expected = true // expect the message before sending it, because it can arrive before its receipt
 		t.Window.retries.Add(FingerprintOf(m.Message.Payload), time.Now())
 	}
 	due := t.Deadline
@@ -232,7 +232,8 @@ func (t *Task) backOff(takeTurn bool) {
 	}
 }
 
-// awaitTurn tries again after from, once the retry rate limit allows. It gives up at until, unless that is zero.
+// awaitTurn schedules a try between the two given times, once the retry rate limit allows. If until is zero,
+// there is no deadline.
 func (t *Task) awaitTurn(from, until time.Time) {
 	if t.waiter == nil {
 		t.waiter = t.Window.NewWaiter(t.Message.Message.Name, t.onTurn)

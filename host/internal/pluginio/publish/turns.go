@@ -33,25 +33,25 @@ func familyOf(destination string) string {
 // It is safe for concurrent use, and calls nothing while it is locked.
 type turns struct {
 	mu     sync.Mutex
-	lines  map[string]*line // by name pattern (see familyOf); no queue is empty
+	lines  map[string]*line // the non-empty queues, by name pattern (see familyOf)
 	order  list.List        // the queues, starting with the next to be served
 	next   time.Time        // when the rate allows another retry
-	timer  *time.Timer      // nil unless it is running
+	timer  *time.Timer      // fires when the rate allows another retry; nil unless it is running
 	closed bool
 }
 
 // line is the queue of due retries for destinations with one name pattern, oldest first.
 type line struct {
 	turns list.List
-	place *list.Element // in turns.order
+	place *list.Element // this queue's element in turns.order
 }
 
 // turn is a request for one retry.
 type turn struct {
 	family string
 	wake   func()
-	delay  *time.Timer   // nil once the retry is due or cancelled
-	place  *list.Element // nil unless the request is queued
+	delay  *time.Timer   // the timer for the retry delay; nil once the retry is due or cancelled
+	place  *list.Element // the request's element in its queue; nil unless it is queued
 }
 
 // request calls wake on another goroutine, after the delay and once the rate allows it.

@@ -15,14 +15,14 @@ type Waiter struct {
 	w    *Window
 	d    *destination
 	wake func()
-	turn *turn // the latest request
+	turn *turn // the latest request to the retry rate limiter
 }
 
 // Head is the failing message that blocks the rest of a destination's outbox.
 type Head struct {
 	OutboxID  string
 	MessageID string
-	Fault     *core.Fault // of its latest try
+	Fault     *core.Fault // the fault of the message's latest try
 }
 
 // blockedOutbox is the state of a destination's blocked outbox. It is separate from the destination's

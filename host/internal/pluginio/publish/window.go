@@ -38,7 +38,7 @@ const (
 // Options configure a Window.
 type Options struct {
 	Endpoint string
-	Log      *slog.Logger // has the endpoint's name
+	Log      *slog.Logger // a logger that already has the endpoint's name as an attribute
 	// Messages and Bytes bound the publishes that await a receipt; the defaults are
 	// 1,024 and 8 MiB. A quarter is reserved for copies and dead letters.
 	Messages int
@@ -70,7 +70,7 @@ type Window struct {
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
 	closed       bool
-	retired      bool // detached permanently; see Retire
+	retired      bool // the window is permanently detached; see Retire
 	copies       queue
 	others       queue
 	delayed      delayed
@@ -79,15 +79,15 @@ type Window struct {
 	used         usage
 	answeredAt   time.Time // the time of the latest sweep that found a new receipt
 	flights      map[uint64]*flight
-	lastFlight   uint64 // the latest ID from Leave; starts at random, so that other processes' IDs do not match
+	lastFlight   uint64 // the latest ID that Leave assigned; starts at random, to differ from other processes' IDs
 	destinations map[string]*destination
 	// queueing includes each destination that has publishes in its own queues. Only those are
 	// visited for each publish, because thousands of others may be failing.
 	queueing map[*destination]struct{}
 	warnings warnings
-	sweeper  *time.Timer // nil unless it is running
+	sweeper  *time.Timer // the timer for the next sweep, or nil
 	counts   Counts
-	byName   map[string]int // nil unless CountByName is on
+	byName   map[string]int // publish counts by destination; nil unless CountByName is on
 }
 
 // answer is a receipt to deliver once the lock is released.

@@ -14,7 +14,7 @@ import (
 // answers tracks the verdicts that the plugin has yet to answer.
 type answers struct {
 	awaited  map[uint64]*Item
-	stray    map[uint64]int // unanswered lease extensions of recycled items
+	stray    map[uint64]int // the number of unanswered lease extensions, by the ID of a recycled item
 	barriers []func()
 }
 
@@ -46,7 +46,7 @@ func (c *conn) onAnswers(results []frame.SettleResult) error {
 		}
 		if r.First == 0 {
 			c.answers.passBarrier()
-			r.First, n = 1, n-1 // the plugin may have merged the barrier's answer with those for deliveries from 1 on
+			r.First, n = 1, n-1 // ID 0 is the barrier; the rest of the run covers deliveries from ID 1
 		}
 		if n > 0 {
 			c.requeues.accepted(r.First, n)

@@ -28,18 +28,18 @@ type conn struct {
 	answers   answers
 	requeues  requeues
 	refunding int   // unanswered requests to confirm that refunds were applied
-	seek      *seek // nil unless a seek is unanswered
+	seek      *seek // the seek that the plugin has not answered yet, or nil
 
 	roundTrip roundTrip
 	ownership ownership
 	started   startedIDs
 
-	// Used by the reader alone.
+	// Only the reader goroutine uses these fields.
 	preparing *frame.Deliveries
 	admitted  []*Item
 
 	linger monitor.Linger
-	wake   chan struct{} // the writer has work
+	wake   chan struct{} // signaled when the writer has work
 	done   chan struct{} // closed when the reader returns
 }
 

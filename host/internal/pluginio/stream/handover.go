@@ -24,12 +24,12 @@ func CancelLead(timeout time.Duration) time.Duration { return min(timeout/10, ti
 // The plugin releases the scope once each of its items has a verdict.
 type handover struct {
 	conn *conn
-	// last is the ID of the last item that may still start.
+	// last is the highest item ID that may still start.
 	last uint64
 	// overdue means that the time is almost up, so handlers are cancelled and nothing is stored.
 	overdue  bool
 	deadline time.Time // zero if the handover was begun by shutdown, not by the plugin
-	items    int       // the scope's items that are not yet recycled
+	items    int       // the number of the scope's items that are not yet recycled
 	alarm    clock.Alarm
 }
 
@@ -70,8 +70,8 @@ func (c *conn) onHandover(m *transportpb.Handover) {
 	c.sink.Wake()
 }
 
-// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. Messages before the last
-// finished one still run, so that cumulative acks cover it and the next owner does not repeat it.
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. Messages older than the
+// newest started one still run, so that cumulative acks leave no gap and the next owner repeats nothing.
 func (s *Source) HandOverAll() {
 	c := s.conn
 	if c == nil {

@@ -40,21 +40,21 @@ type Item struct {
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
-	index int               // in the frame
+	index int               // the delivery's index in the frame
 	scope string
-	key   publish.Fingerprint // recognizes the message after a requeue
+	key   publish.Fingerprint // identifies the message when it returns after a requeue
 	void  atomic.Uint32       // a core.Void
 
 	handover *handover // nil unless its scope is being handed over
 	revoked  bool      // the item is void, and its key may have gone to another replica
 	taken    bool      // the item is void, and the plugin reports that another consumer may have it
-	settled  bool      // its verdict was sent
+	settled  bool      // the item's verdict was sent
 
-	awaited    bool // the answer to its verdict is outstanding
-	credited   bool // it counts against the window
-	waiting    bool // the item may stay long; see MarkWaiting
+	awaited    bool // the plugin has not yet answered the item's verdict
+	credited   bool // the item counts against the window
+	waiting    bool // the item may stay unsettled for a long time; see MarkWaiting
 	weight     uint64
-	extendAt   time.Duration // after Received; 0 if the lease cannot be extended
+	extendAt   time.Duration // when to extend the lease, relative to Received; 0 if it cannot be extended
 	extensions int           // lease extensions that the plugin has not answered
 	prev, next *Item
 }
@@ -65,8 +65,8 @@ type Origin uint8
 // The origins of a delivery. A message that is retried in place keeps its origin.
 const (
 	FromPlugin      Origin = iota // the transport delivered it
-	FromStoredRetry               // it waited in the journal as a local retry
-	FromDeadLetter                // it is a stored dead letter that is being replayed
+	FromStoredRetry               // the message waited in the journal as a local retry
+	FromDeadLetter                // the message is a stored dead letter that is being replayed
 )
 
 // Watcher receives an item's events, with the lock held.
@@ -231,7 +231,7 @@ func (i *Item) markVoid(returns bool) {
 		state = core.VoidReturns
 	}
 	i.void.Store(uint32(state))
-	i.revoked = returns && i.conn.seek == nil // a seek reassigns no key, and must not cancel a handler that is waiting for it
+	i.revoked = returns && i.conn.seek == nil // a seek does not reassign keys, and must not cancel a handler that waits for the seek
 	i.conn.window.refund(i)
 	if i.Watcher != nil {
 		i.Watcher.Voided()

@@ -18,7 +18,7 @@ const (
 	maxExtensions = 3
 	// A lease is extended early, with the current batch, if it is due within 1/earlyShare of its length.
 	earlyShare = 16
-	// A failed extension is repeated after 1/retryShare of the lease, an eighth of the time then left.
+	// A failed extension is retried after 1/retryShare of the lease. Half of the lease is left at that point.
 	retryShare = 16
 	// A plugin without credit gets 1/quietShare of a lease to refund its buffered deliveries.
 	quietShare = 4
@@ -28,7 +28,7 @@ const (
 // when half of it has passed.
 type leases struct {
 	alarm       clock.Alarm
-	next        time.Time // zero if the alarm is not set
+	next        time.Time // when the alarm fires; zero if it is not set
 	watchedOnly bool
 }
 
@@ -86,7 +86,7 @@ func (s *Source) extendLeases() {
 	}
 }
 
-// extendAgain repeats a failed extension soon. The next regular one would come as the lease ends.
+// extendAgain retries a failed lease extension soon, because the next regular one would be too late.
 func (i *Item) extendAgain() {
 	i.extendAt = min(i.extendAt, time.Since(i.Received)+extension(i.Caps)/retryShare)
 	i.conn.source.extendBy(i.Received.Add(i.extendAt))

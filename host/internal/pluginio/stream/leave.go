@@ -20,7 +20,7 @@ var (
 		Message: "this replica was cut off from its journal and has left its messages to the others; it rejoins when the journal is stable",
 	}
 	// ErrSteppedBack means that the stream must be reopened at once, because a queue without
-	// consumers can expire. The new consumer stands by behind those of the other replicas.
+	// consumers can expire. The new consumer is then a standby, after the other replicas' consumers.
 	ErrSteppedBack = &core.Fault{
 		Code: core.FaultUnavailable, Transient: true,
 		Message: "this replica is cut off from its journal, so it lets another become the queue's active consumer",
@@ -49,7 +49,7 @@ func (s *Source) Leave() *core.Fault {
 	return fault
 }
 
-// locksNoKeys reports whether no other replica has to wait for this one's unacked messages.
+// locksNoKeys reports whether other replicas can work without waiting for this replica's unacked messages.
 func locksNoKeys(c core.Capabilities) bool { return !c.OrdersKeys || c.Exclusive }
 
 // needsItsConsumer reports whether a queue's consumer must not close even for a moment. No capability

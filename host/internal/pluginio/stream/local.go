@@ -63,7 +63,7 @@ func (i *Item) Handled() bool { return i.Past != nil && !i.Past.Publishes.Empty(
 // Line links local retries of one ordering key that were injected together.
 type Line struct {
 	Key string
-	// Stopped means that one of them did not succeed, so the later ones must not run.
+	// Stopped means that one of the linked retries did not succeed, so the later ones must not run.
 	Stopped bool
 }
 
@@ -121,7 +121,7 @@ func (in *Injector) injectFrame(locals []*Local) {
 		f.Items = append(f.Items, l.Delivery)
 	}
 	f.Retain(len(locals))
-	for prepared := false; !prepared; { // user code may end the goroutine
+	for prepared := false; !prepared; { // repeat the call if user code has called runtime.Goexit
 		var call sync.WaitGroup
 		call.Go(func() { c.sink.Prepare(f); prepared = true })
 		call.Wait()

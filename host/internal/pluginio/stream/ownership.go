@@ -31,12 +31,12 @@ var errLeaseLapsed = &core.Fault{
 // ownership is the source's promise to give this stream's messages to no other replica for a
 // while. It is measured on the host's clock from the request, so a freeze cannot extend it.
 //
-// If the plugin cannot confirm ownership, the lease of a shared journal stands in for it. That
-// lapses sooner than most brokers give up on a silent consumer.
+// If the plugin cannot confirm ownership, the lease of a shared journal is used instead. That lease
+// expires sooner than the session of a silent consumer does on most brokers.
 type ownership struct {
 	required bool // the subscription keeps key order, and ownership can be confirmed or leased
 	until    time.Time
-	asked    time.Time // zero unless a request is unanswered
+	asked    time.Time // when the pending confirmation request was sent; zero if there is none
 	logged   bool      // the warning about waiting messages was logged; reset by a confirmation
 	alarm    clock.Alarm
 }
@@ -106,7 +106,7 @@ func (s *Source) Unconfirmed() bool {
 }
 
 // OwnedUntil returns when another replica may begin to handle later messages of the item's key.
-// limited is false if key order is not kept, or if no such time is known.
+// The second result is false if key order is not kept, or if no such time is known.
 func (i *Item) OwnedUntil() (until time.Time, limited bool) {
 	switch {
 	case i.OrderKey == "":

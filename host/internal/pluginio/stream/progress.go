@@ -10,7 +10,7 @@ type Flow struct {
 	Open      bool
 	Profiles  []core.Capabilities
 	Delivered uint64 // deliveries from the plugin on this stream
-	Unsettled int    // of those, the ones that use credit
+	Unsettled int    // how many of the delivered messages still use credit
 	Injected  int    // local deliveries in flight
 	// Leased means that the journal's lease, and not the broker, confirms ownership.
 	Leased bool
@@ -34,12 +34,12 @@ func (in *Injector) Injected() uint64 { return in.conn.lastID }
 // with a barrier: a request that the plugin answers after all earlier ones. Its zero value is ready to use.
 type AckWatch struct {
 	awaited *conn  // the stream with an unanswered check, or nil
-	settled uint64 // the argument of Check when the plugin was last asked
+	settled uint64 // the value passed to Check when the last barrier was sent
 	passed  uint64
 }
 
 // Check reports whether verdicts may be outstanding, and how many checks the plugin has answered.
-// settled is any number that grows with each verdict.
+// The argument settled may be any counter that grows with each verdict.
 func (w *AckWatch) Check(s *Source, settled uint64) (outstanding bool, passed uint64) {
 	c := s.conn
 	if c == nil || c.state != connOpen || c.ended() {

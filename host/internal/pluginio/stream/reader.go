@@ -55,7 +55,7 @@ func (c *conn) handle(r *frame.SubscribeResponse) error {
 	switch {
 	case r.Report != nil:
 		c.onReport(r.Report)
-	case c.state == connDetached: // the source may already have its next stream
+	case c.state == connDetached: // ignore a detached stream, because the source may already have a new one
 		return ErrDetached
 	case r.Deliveries != nil:
 		return c.onDeliveries(r.Deliveries)
@@ -116,7 +116,7 @@ func (c *conn) check(d *frame.Delivery) error {
 		return c.violation("sent delivery %d after delivery %d", d.ID, c.lastID)
 	case int(d.Profile) >= len(c.Profiles):
 		return c.violation("sent delivery %d with profile %d of %d", d.ID, d.Profile, len(c.Profiles))
-	case d.Attempt == 0 && c.Profiles[d.Profile].Counts == core.CountNative: // no attempt limit would ever apply
+	case d.Attempt == 0 && c.Profiles[d.Profile].Counts == core.CountNative: // without an attempt number, the attempt limit could never apply
 		return c.violation("sent delivery %d with attempt 0, and profile %d says that the source counts", d.ID, d.Profile)
 	case c.answers.len() > backlog:
 		return c.violation("leaves %d verdicts unanswered", c.answers.len())
@@ -160,7 +160,7 @@ func (c *conn) onVoid(v *transportpb.Void) {
 			i.markVoid(v.GetReturns())
 		}
 	}
-	// Later messages of those keys must not overtake them. Their own voids may arrive only in the next frame.
+	// Also return the later messages of those keys now, to keep their order. Their voids may be in the next frame.
 	giveBackLater := func(i *Item) {
 		if id := returning[i.OrderKey]; id != 0 && i.conn == c && i.ID > id {
 			i.GiveBack()

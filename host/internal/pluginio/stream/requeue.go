@@ -31,9 +31,9 @@ const redeliveryTimeout = 5 * time.Second
 type requeues struct {
 	expected publish.Expected
 
-	// Unanswered delayed requeues, by delivery.
+	// These sets hold the delivery IDs of the delayed requeues that the plugin has not answered.
 	latest   map[uint64]struct{} // queued since the last barrier request
-	awaited  map[uint64]struct{} // queued before a barrier request that is still unanswered; otherwise nil
+	awaited  map[uint64]struct{} // queued before the pending barrier request; nil if none is pending
 	overflow map[uint64]struct{}
 }
 
@@ -116,7 +116,7 @@ func (q *requeues) answered(id uint64) {
 	delete(q.awaited, id)
 }
 
-// accepted notes that the plugin has answered n deliveries, starting at first.
+// accepted records that the plugin has answered the n deliveries whose IDs start at the given one.
 func (q *requeues) accepted(first, n uint64) {
 	if n == 1 {
 		delete(q.overflow, first)

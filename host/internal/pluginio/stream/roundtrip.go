@@ -15,7 +15,7 @@ const probeInterval = 100 * time.Millisecond
 type roundTrip struct {
 	samples [3]time.Duration
 	taken   int
-	sent    time.Time // of the latest probe
+	sent    time.Time // when the latest probe was sent
 	pending bool
 }
 

@@ -18,7 +18,7 @@ type seek struct {
 	to        *transportpb.Seek
 	onSuccess func()
 
-	ended      bool // the caller has its result or has given up
+	ended      bool // the caller of Seek has received the result, or has given up
 	maybeMoved bool
 	err        error
 }
@@ -104,9 +104,9 @@ func (c *conn) onSought(a *transportpb.Sought) error {
 	return nil
 }
 
-// voidBefore drops unstarted deliveries from before a seek. A started one is only sure
-// to return after a seek to the beginning. Otherwise its retry must still be published,
-// because a duplicate is better than a loss.
+// voidBefore drops unstarted deliveries from before a seek. The broker is sure to redeliver a started one
+// only after a seek to the beginning. Otherwise its retry must still be published, because a duplicate is
+// better than a loss.
 func (c *conn) voidBefore(next uint64, rewound bool) {
 	c.source.expectMore()
 	c.sink.Sweep(func(i *Item) {

@@ -62,7 +62,7 @@ type Attachment struct {
 	Cancel   context.CancelFunc // ends the stream
 	Profiles []core.Capabilities
 	Plugin   string
-	Number   uint64            // of the generation
+	Number   uint64            // the number of the plugin generation
 	Copies   *publish.Expected // the retry copies published to the endpoint; may be nil
 
 	ConfirmsOwnership bool
@@ -98,8 +98,8 @@ const (
 // Status is a snapshot of a Source.
 type Status struct {
 	Progress Progress
-	Fault    *core.Fault // why it ended, or nil
-	Since    time.Time   // of the last change of progress, stream or credit
+	Fault    *core.Fault // why the subscription ended, or nil
+	Since    time.Time   // when the progress, stream or credit last changed
 	Regained time.Time   // when withheld credit was last restored
 
 	Received uint64
@@ -124,14 +124,14 @@ type Source struct {
 	reports  *lograte.Limiter
 	failures *lograte.Limiter
 
-	conn       *conn // nil while detached
+	conn       *conn // the current stream; nil while detached
 	intake     intake
 	withheld   bool
-	withheldAt time.Time // when withheld last became true
+	withheldAt time.Time // when the credit was last withheld
 	probing    bool      // a circuit breaker is prefetching probes; see SetProbing
 	status     Status
-	position   []byte // of the newest delivery
-	injected   int    // local items that are not recycled
+	position   []byte // the position of the newest delivery
+	injected   int    // the number of items from the journal that are not yet recycled
 	free       []*Item
 	leases     leases
 

@@ -16,7 +16,7 @@ type window struct {
 	size         uint64 // messages granted now
 	bytes        uint64 // bytes granted now
 	waitingBytes uint64 // the part of used.Bytes that is waiting; see Item.MarkWaiting
-	workers      uint64 // deliveries that run at a time; 0 if the window is fixed
+	workers      uint64 // how many deliveries run at a time; 0 if the window is fixed
 	granted      bool   // the plugin was given credit at least once
 	first, last  *Item
 }

@@ -15,7 +15,7 @@ import (
 // maxRuns is how many groups of equal, consecutive verdicts go in one request.
 const maxRuns = 1024
 
-// requests is what the writer has yet to send.
+// requests holds the requests that the writer has yet to send.
 type requests struct {
 	credit   bool
 	runs     []frame.VerdictRun
@@ -93,8 +93,8 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 	c.out.add(r)
 }
 
-// barrier calls passed, with the lock held, once everything that the plugin has sent so far was read.
-// It sends a verdict for delivery 0, which the plugin answers after all of that.
+// barrier arranges for the callback to run, with the lock held, once the host has read all that the plugin has
+// sent so far. It sends a verdict for delivery 0, which the plugin answers after its earlier output.
 func (c *conn) barrier(passed func()) {
 	c.answers.barriers = append(c.answers.barriers, passed)
 	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
