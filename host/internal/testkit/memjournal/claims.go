@@ -17,7 +17,7 @@ const sweepInterval = 5 * time.Second
 // claim is a replica's record of an entry for which its host has yet to write a result.
 type claim struct {
 	owner       int64 // the replica's ID at the time; the ID changes after a takeover
-	writeFailed bool  // the result may have committed, and the host will write it again
+	writeFailed bool  // writing the result failed but may have committed; the host will write it again
 }
 
 // fence keeps a write from changing entries that belong to another replica.
@@ -107,14 +107,14 @@ func (j *Journal) claimEntries(ctx context.Context, choose func(owner int64) []*
 	return taken, nil
 }
 
-// earliest sorts entries by due time, and returns the first n, up to a total size of bytes. It also
-// returns how many of those bytes are left.
+// earliest sorts entries by due time, and returns the first n, stopping at the byte limit. It also
+// returns how much of that limit is left.
 func earliest(entries []*entry, n int, bytes int64) ([]*entry, int64) {
 	slices.SortStableFunc(entries, func(a, b *entry) int { return a.due.Compare(b.due) })
 	return leading(entries, n, bytes)
 }
 
-// leading is like earliest, but keeps the order of the entries.
+// leading is like the function earliest, but does not sort the entries.
 func leading(entries []*entry, n int, bytes int64) ([]*entry, int64) {
 	entries = entries[:min(max(n, 0), len(entries))]
 	for i, e := range entries {

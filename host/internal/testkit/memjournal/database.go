@@ -58,7 +58,7 @@ type Database struct {
 
 // Change is something that has happened to a stored message.
 type Change struct {
-	Replica string // the name that was passed to Open; empty for Named
+	Replica string // the replica's name, as passed to Open; empty for the action Named
 	Action  Action
 	Message core.Message
 }
@@ -68,7 +68,7 @@ type Action string
 
 // The actions.
 const (
-	Stored       Action = "stored" // as a local retry
+	Stored       Action = "stored" // the message was stored as a local retry
 	Copied       Action = "stored as a copy"
 	Named        Action = "stored under a name"
 	Claimed      Action = "claimed"

@@ -16,7 +16,7 @@ import (
 // queue is the copies for one endpoint, or the local retries of one subscription.
 type queue struct {
 	local bool
-	at    core.Destination // without a Name for copies
+	at    core.Destination // the subscription, or only the endpoint for copies
 }
 
 func copyQueue(endpoint string) queue { return queue{at: core.Destination{Endpoint: endpoint}} }
@@ -37,7 +37,7 @@ type entry struct {
 
 	copied host.JournalEntry // set for a copy
 	retry  localretry.Entry  // set for a local retry
-	awaits core.Destination  // separate from retry, because claims need not return it
+	awaits core.Destination  // the destination that the entry waits for; kept apart, because claims need not return it
 }
 
 func (e *entry) message() core.Message {

@@ -181,7 +181,7 @@ func (t *inboxTx) Abort() error {
 	return nil
 }
 
-func (t *inboxTx) Rollback() { _ = t.Abort() } // the caller has no use for the reason
+func (t *inboxTx) Rollback() { _ = t.Abort() } // Rollback has no error to return
 
 // end unlocks the marks, and reports whether the transaction was still open.
 func (t *inboxTx) end() bool {

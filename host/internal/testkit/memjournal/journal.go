@@ -58,7 +58,7 @@ type Journal struct {
 
 	writeLock contextMutex // held during each change to messages; guards claims
 	claims    map[int64]claim
-	nextSweep atomic.Pointer[time.Time] // nil until the first claim
+	nextSweep atomic.Pointer[time.Time] // when to look for unknown claims again; nil until the first claim
 
 	view      atomic.Pointer[shared.View]
 	lifetime  context.Context // cancelled when the replica leaves or is killed

@@ -155,7 +155,7 @@ func (j *Journal) renew(ctx context.Context, owner int64) (*shared.View, error) 
 	})
 }
 
-// takeOver removes the replicas whose heartbeats have stopped, and what has expired.
+// takeOver removes the replicas whose heartbeats have stopped, and deletes expired crash marks.
 func (j *Journal) takeOver(ctx context.Context) error {
 	d, owner := j.db, j.View().Lease.Owner
 	return j.transact(ctx, CallOther, func() {

@@ -52,7 +52,7 @@ type Queue struct {
 	Ready    []*Item
 	out      map[*Item]bool // delivered but not yet settled
 	verdicts []string       // verdict and payload, such as "ack one"
-	took     []core.Message // every message published to this name
+	took     []core.Message // every message published to this queue
 	ended    bool           // Receive returns io.EOF once the queue is empty
 	fault    error          // returned by the next Receive
 	Strange  []pluginapi.Report

@@ -8,8 +8,8 @@ import "github.com/longshore-go/longshore/core"
 // until the host has received that message. Otherwise the host could stop early, since all its publishes
 // are confirmed and the source is caught up. Queues.Mu guards the fields.
 type receipts struct {
-	early []func() // for messages that Receive has not yet picked up
-	taken []func() // for messages that Receive has picked up
+	early []func() // the receipts of messages that Receive has not yet picked up
+	taken []func() // the receipts of messages that Receive has picked up
 	takes bool     // the latest Receive call had room for messages
 	shut  bool     // Receive will not be called again
 }

@@ -17,7 +17,7 @@ const cableWrites = 256
 // process is frozen or cut off. Like a socket, it accepts writes meanwhile. That matters because
 // a plugin writes under a mutex, and simulated time stands still while a goroutine waits for one.
 type cable struct {
-	net.Conn // to the broker
+	net.Conn // the connection to the broker
 	p        *process
 	latency  time.Duration
 	up, down chan packet
@@ -79,7 +79,7 @@ func (c *cable) carryUp() {
 			if !c.awaitArrival(c.p.life, next.arrival) || c.open.Err() != nil {
 				return
 			}
-			c.Conn.Write(next.data) // Read reports a broken connection
+			c.Conn.Write(next.data) // the error is ignored, because Read reports a broken connection
 		case <-c.open.Done():
 			c.awaitArrival(c.p.life, 0)
 			return
@@ -109,7 +109,7 @@ func (c *cable) Read(into []byte) (int, error) {
 	for len(c.unread) == 0 {
 		select {
 		case next, ok := <-c.down:
-			if !ok || !c.awaitArrival(c.open, next.arrival) { // as on a socket, Close ends a read
+			if !ok || !c.awaitArrival(c.open, next.arrival) { // Close interrupts a blocked Read, as on a real socket
 				return 0, io.EOF
 			}
 			c.unread = next.data

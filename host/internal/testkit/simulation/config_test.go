@@ -20,11 +20,11 @@ const (
 	outputQueue  = "shipped" // receives forwarded messages and a handler's publishes
 	sideQueue    = "billed"  // receives a handler's publishes for sideKey
 	eventQueue   = "events"  // receives events from an application's transactions
-	otherEvents  = "changes" // like eventQueue, but no fault breaks it
+	otherEvents  = "changes" // like eventQueue, but never affected by a fault
 	effectQueue  = "effects" // receives the publishes of inbox handlers
 
 	timerQueue    = "timers"    // receives messages scheduled outside a handler
-	reminderQueue = "reminders" // receives messages scheduled by a handler; no fault breaks it
+	reminderQueue = "reminders" // receives messages scheduled by a handler; never affected by a fault
 )
 
 // sideKey is the only key whose handler publishes to sideQueue instead of outputQueue.
@@ -46,9 +46,9 @@ type config struct {
 	Handover   time.Duration
 	Journal    string // shared, alone or none
 	Replicas   int
-	Moves      int // how many moves between brokers the operator begins
+	Moves      int // how many times the service moves to another broker
 
-	Route       string // default, local, copies or func
+	Route       string // the retry route: default, local, copies or func
 	Backoff     time.Duration
 	MaxAttempts int
 	MaxElapsed  time.Duration
@@ -61,7 +61,7 @@ type config struct {
 	Budget      int64 // the memory budget; if set, the messages have mixed sizes
 	NoKeyHeader bool  // messages have no key header, so only ByKeyFunc can find their keys
 
-	Output       string // none, forward, publish, template or reply
+	Output       string // how handlers publish: none, forward, publish, template or reply
 	Inbox        bool
 	Outbox       bool
 	OutboxByKey  bool
@@ -78,8 +78,8 @@ type source struct {
 	group  bool // each partition has one reader at a time
 	single bool // the source allows only one reader
 	drops  bool // the source discards new messages when its queue is full
-	pulled bool // read through package driver, like NATS
-	leased bool // read through package driver, with leases as in SQS or PostgreSQL
+	pulled bool // the plugin fetches messages through package driver, as for NATS
+	leased bool // the plugin leases messages through package driver, as for SQS or PostgreSQL
 }
 
 var sourceKinds = map[string]source{

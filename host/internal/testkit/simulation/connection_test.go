@@ -85,7 +85,7 @@ func (p *process) suffers(kind faultKind) bool {
 	return false
 }
 
-// travel carries a packet one way, and reports whether it arrives.
+// travel simulates a packet going one way, and reports whether it arrives.
 func (c *connection) travel(loss faultKind) bool {
 	p := c.p
 	arrival := p.w.now() + time.Millisecond

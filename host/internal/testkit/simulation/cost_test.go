@@ -33,7 +33,7 @@ func (w *world) checkRepeats(x *excuses) {
 	if w.Inbox && w.Batch > 0 { // one message's failure reruns the rest of its batch
 		return
 	}
-	copies := make(map[string]int) // by message; faults can repeat the runs of each copy
+	copies := make(map[string]int) // how often each message was published to the input queue
 	for _, m := range w.published(inputQueue) {
 		copies[nameIn(m.Payload)]++
 	}
@@ -91,7 +91,7 @@ func (p *process) checkProbe(name string, last bool) {
 		return
 	}
 	p.probes = append(p.probes, name)
-	// The check applies only if key order, a small window or another replica cannot keep the other messages away.
+	// Skip the check if key order, a small window or another replica may have kept other messages from this host.
 	behindKeys := w.Order == "keep" || w.source().OrdersKeys || w.Order == "by-key" && len(p.calls) > 1
 	reachable := !behindKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
 	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at+m.delay < p.openedAt })
@@ -121,7 +121,7 @@ func (w *world) checkResumed(name string) {
 	}
 	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil)
 	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
-		since += s.MaxHold // the ack timeout has expired once, and the redelivery may take another
+		since += s.MaxHold // after one expired ack timeout, the redelivery may take one more timeout
 	}
 	for _, s := range w.injected {
 		since = max(since, s.ended+w.recoveryTime(s))

@@ -12,8 +12,8 @@ import (
 
 var destinationFaults = []faultKind{missing, full, slow, leaderless}
 
-// destinations returns the queues whose outage makes messages wait. It omits the input queue, and the
-// destinations of replies and templates, where a failure costs an attempt.
+// destinations returns the queues for which the host waits out an outage. It omits the input queue, and the
+// destinations of replies and topic templates, where a failed publish uses up a retry attempt.
 func (c config) destinations() (queues []string) {
 	add := func(applies bool, queue string) {
 		if applies {
@@ -28,14 +28,14 @@ func (c config) destinations() (queues []string) {
 	return queues
 }
 
-// outputTimesOut reports whether a publish timeout costs an attempt. It does for a reply, and for a topic
-// template without a journal.
+// outputTimesOut reports whether a publish timeout uses up a retry attempt. That is so for a reply, and for a
+// topic template without a journal.
 func (c config) outputTimesOut() bool {
 	return c.Output == "reply" || c.Output == "template" && c.Journal == "none"
 }
 
-// cannotWait reports whether a broken destination costs attempts. That happens if the source drops messages
-// when its queue is full, and there is no journal to wait in.
+// cannotWait reports whether a broken destination uses up retry attempts. That happens if the source drops
+// messages when its queue is full, and the host has no journal to store them in.
 func (c config) cannotWait() bool { return c.source().drops && c.Journal == "none" }
 
 // outputOf returns the queue that a message's handler publishes or forwards to, or "".
@@ -57,7 +57,7 @@ func (w *world) breakDestination(f fault) (repair func()) {
 	d := w.dice.of("destination").at(int(f.at))
 	answer := memory.PublishFault{
 		Status: memory.PublishRefused,
-		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // real transports differ in this
+		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // some real transports report these errors as transient, and some do not
 	}
 	answer.Only = func(m memory.Message) bool { return d.of(string(m.Payload)).at(int(w.now())).chance(f.share) }
 	switch {

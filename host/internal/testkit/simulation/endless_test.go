@@ -103,8 +103,8 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 	}
 }
 
-// endlessProblem returns the first expectation that the hosts have not yet met during the endless fault,
-// and the message that it concerns.
+// endlessProblem checks the hosts' behaviour during the endless fault. It returns the affected message's name
+// and a description of the first failed check.
 func (w *world) endlessProblem() (name, problem string) {
 	events, x, violations := w.checkHistory()
 	remains := w.remains()

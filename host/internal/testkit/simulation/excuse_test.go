@@ -18,7 +18,7 @@ const (
 	aftermath = 4 * time.Second
 	// destinationAftermath also covers the delay before a failed publish is repeated.
 	destinationAftermath = aftermath + 5*time.Second
-	// suspectAfter is the number of lost connections after which the host blames the publish that was in flight.
+	// suspectAfter is how many disconnects make the host treat an in-flight publish as their cause.
 	suspectAfter = 4
 )
 
@@ -54,9 +54,9 @@ func (w *world) beginFault(f fault) (end func()) {
 // life holds the key times in one message's history.
 type life struct {
 	published time.Duration
-	began     time.Duration // its first handler run, or its publish time if it never ran or a host acted on it before running it
-	safe      time.Duration // when it could first be acked, or forever
-	last      time.Duration // its last event
+	began     time.Duration // its first handler run, or its publish time if it never ran or a host processed it earlier
+	safe      time.Duration // the earliest time at which a host may ack it; forever if there is none
+	last      time.Duration // the time of its last event
 }
 
 func (l *life) whole() span { return span{l.published, l.last} }
@@ -169,8 +169,8 @@ func (x *excuses) isSafeBy(name string, handover span) bool {
 	return l.safe <= handover.to && (f == nil || l.last <= handover.to || x.w.stored[name] && !f.snoozed)
 }
 
-// mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. With a journal, a
-// broken destination is no valid reason for that.
+// mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. A host with a journal
+// must not let that happen merely because a destination is broken.
 func (x *excuses) mayHaveTimedOut(name string) bool {
 	w, l := x.w, x.lives[name]
 	switch s := w.source(); {
@@ -185,8 +185,8 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
 }
 
-// mayHaveBeenRepublished reports whether the host may have republished a message to its queue. Without a
-// journal it does so when a broken destination has left the message only two deliveries.
+// mayHaveBeenRepublished reports whether the host may have republished a message to its queue. A host without a
+// journal does that during a destination outage, when the message is two deliveries from the broker's limit.
 func (x *excuses) mayHaveBeenRepublished(name string) bool {
 	w, l := x.w, x.lives[name]
 	limit := w.source().MaxDeliveries
@@ -206,8 +206,8 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 	return (w.cannotWait() || x.mayHaveBrokenConnections(l)) && x.isBroken(w.outputOf(name), span{l.began, forever})
 }
 
-// mayHaveBrokenConnections reports whether a publish may have been in flight during so many disconnects
-// that the host blames it for them.
+// mayHaveBrokenConnections reports whether a publish may have been in flight during enough disconnects
+// for the host to treat that publish as their cause.
 func (x *excuses) mayHaveBrokenConnections(l *life) bool {
 	lost := 0
 	for _, s := range x.w.injected {

@@ -66,7 +66,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	if errors.Is(r.err, errSpecial) {
 		reaction = w.Reaction
 	}
-	moved := w.Moves > 0 && w.stored[r.name] // a move has stored it in the journal, which can retry even if the source cannot
+	moved := w.Moves > 0 && w.stored[r.name] // after a move, the journal retries the message even if the source cannot
 	switch {
 	case errors.Is(r.err, errWholeBatch), r.snooze && !w.limitsSnoozes(r.name):
 		return history.Failed
@@ -79,7 +79,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	if final || w.mayHaveElapsed(f) {
 		f.mayBeFinal = append(f.mayBeFinal, len(w.events))
 	}
-	// Two failures may not be final: a snooze can be within its limits, and a timed-out inbox batch is split.
+	// Two kinds of failure may still be retried: a snooze within its limits, and a timeout of an inbox batch.
 	if final && !r.snooze && (errors.Is(r.err, errHandler) || !w.Inbox || w.Batch == 0) {
 		return history.GaveUp
 	}

@@ -213,7 +213,7 @@ func (p *process) callJournal(ctx context.Context, call memjournal.Call, transac
 		delay = f.at + f.length - p.w.now()
 	case f.kind != "":
 		delay = d.of("delay").duration(time.Millisecond, 2*time.Second)
-	case !slices.Contains(polls, call): // a timer for each poll would cost CPU time
+	case !slices.Contains(polls, call): // polls skip the latency, because a timer for each would cost CPU time
 		delay = d.of("delay").duration(p.w.load.JournalLatency/20, p.w.load.JournalLatency)
 	}
 	answerAt := p.w.now() + delay

@@ -23,7 +23,7 @@ const (
 	returnTime = holdTime + probeInterval
 	// recordTime is how long the host may take to ack a confirmed message, or to remove its entry.
 	recordTime = time.Second
-	// accessesPerTry is the number of journal accesses per try: one claims the entry, and one ends the claim.
+	// accessesPerTry is the number of journal accesses per publish attempt: one to claim the entry, one to release it.
 	accessesPerTry = 2
 )
 
@@ -41,13 +41,13 @@ type offline struct {
 }
 
 type problem struct {
-	about  *reading // or nil
+	about  *reading // the affected message, or nil
 	text   string
-	events int // the length of the history at the time
+	events int // the number of history events when the problem was found
 }
 
-// fail reports that a check has failed. r may be nil. The caller holds g.mu, as it does for every method in
-// this file that does not lock it.
+// fail reports that a check has failed. r may be nil. The caller holds g.mu, as for all methods in this file
+// that do not lock g.mu themselves.
 func (g *gateway) fail(c check, r *reading, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if r != nil {
@@ -118,7 +118,7 @@ func (g *gateway) excuseRetry(failed *reading) {
 	}
 }
 
-// excuseKill allows duplicates of the messages that a killed host had no time to record as done.
+// excuseKill allows duplicates of the messages whose completion a killed host had no time to record.
 func (g *gateway) excuseKill() {
 	for _, r := range g.readings {
 		unacked, stored := slices.Contains(g.source.unacked, r), r.entries > 0
@@ -155,7 +155,7 @@ func (r *reading) awaitsUplink() bool {
 	return r.entries > 0 && r.isGood() && r.runs > r.failures && r.confirmedAt == 0 && r.attemptsUsed <= r.failures
 }
 
-// watchDrain checks that the plugin gets stored publishes for as long as the connection works.
+// watchDrain checks that the host keeps sending journaled messages to the plugin while the connection works.
 func (u *uplink) watchDrain() {
 	g, s := u.g, u.socket
 	oldest := slices.IndexFunc(g.readings, (*reading).awaitsUplink)
@@ -196,7 +196,7 @@ func (g *gateway) checkResult() {
 
 func (g *gateway) checkEnding(r *reading) {
 	switch {
-	case r.dropped: // already reported
+	case r.dropped: // the loss was reported when the source dropped the message
 	case r.entries > 0 || slices.Contains(g.source.unacked, r) || slices.Contains(g.source.queued, r):
 		g.fail(checkForwards, r, "never finished")
 	case r.deadLettered && r.isGood():

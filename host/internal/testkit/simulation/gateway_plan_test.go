@@ -14,8 +14,8 @@ const gatewayShare = 0.08
 // gatewayPlan describes one run of a gateway. Its fields are printed after a failure.
 type gatewayPlan struct {
 	Messages int
-	Interval time.Duration // between two messages, on average
-	Burst    int           // how many are published at once; bursts need fewer journal calls, and so less CPU time
+	Interval time.Duration // the average time between two messages
+	Burst    int           // how many messages are published at once; bursts save journal calls, and so CPU time
 	Size     int           // payload size in bytes
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
@@ -24,7 +24,7 @@ type gatewayPlan struct {
 	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
 
-	Output    string // forward has a fixed topic; template and with-name compute one for each message
+	Output    string // "forward" publishes to a fixed topic; "template" and "with-name" compute the topic
 	KeepOrder bool
 	Workers   int
 
@@ -32,13 +32,13 @@ type gatewayPlan struct {
 	// Otherwise the plugin fails them at once.
 	Holds     bool
 	Window    int           // the limit on unconfirmed publishes on a connection
-	Latency   time.Duration // one way
-	Bandwidth int           // in bytes a second
+	Latency   time.Duration // the uplink's one-way latency
+	Bandwidth int           // the uplink's speed in bytes per second
 
-	Cuts  []cut  // in order, without overlaps
-	Stops []stop // in order
+	Cuts  []cut  // the uplink's outages, in order and without overlaps
+	Stops []stop // the shutdowns and kills of the process, in order
 
-	// The numbers of the messages that have each kind of fault.
+	// These lists hold the numbers of the messages that fail in each way.
 	FailOnce  []int // the handler's first run fails
 	Forbidden []int // the remote broker refuses the topic
 	Breaking  []int // the remote broker closes the connection
@@ -248,7 +248,7 @@ func TestGatewaySurvivesADayOffline(t *testing.T) {
 	}
 	p := mosquittoGateway()
 	p.Holds, p.Cuts = true, cutBeforeInput(offline)
-	p.Interval, p.SourceLimit = 10*time.Minute, 20 // the journal scans its entries every second
+	p.Interval, p.SourceLimit = 10*time.Minute, 20 // few messages save CPU time, because the journal scans all entries every second
 	p.Messages = int(offline / p.Interval)
 	testGateway(t, p)
 }

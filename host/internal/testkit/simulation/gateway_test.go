@@ -53,9 +53,9 @@ type reading struct {
 	dropped        bool
 	deadLettered   bool
 	entries        int // how many journal entries the message has now
-	storedAs       int // n if it was the nth message to be stored
+	storedAs       int // the order in which the message was stored in the journal: 1 for the first
 	wasClaimed     bool
-	awaits         bool // its entry has Awaits set; false if it was stored while in flight on a slow link
+	awaits         bool // its journal entry has Awaits set, unless it was stored while in flight on a slow link
 	confirmedAt    time.Duration
 
 	// Counts of the faults that allow duplicates or extra work.
@@ -152,7 +152,7 @@ type gatewayProcess struct {
 	g         *gateway
 	host      *host.Host
 	journal   *memjournal.Journal
-	publisher *host.Publisher[[]byte] // only for the output with-name
+	publisher *host.Publisher[[]byte] // used only if Output is "with-name"
 
 	life     context.Context // done once the process has exited or was killed
 	die      context.CancelFunc

@@ -52,7 +52,7 @@ type uplink struct {
 type socket struct {
 	inFlight  []*post
 	busyUntil time.Duration // when the link will have transferred everything sent so far
-	cutAt     time.Duration // from then on, nothing passes in either direction
+	cutAt     time.Duration // the time from which the connection carries no data in either direction
 	closed    bool          // the broker has closed the connection
 	confirmed bool          // the broker has confirmed a publish on this connection
 	drained   bool          // a journaled message got its receipt since the last watchDrain
@@ -63,8 +63,8 @@ type post struct {
 	*reading
 	done        func(pluginapi.Receipt)
 	fromJournal bool
-	sent        bool // it was sent on some connection
-	arrived     bool // it reached the broker on the current connection
+	sent        bool // the publish was sent at least once
+	arrived     bool // the publish reached the broker on the current connection
 	breaks      int
 }
 
@@ -243,7 +243,7 @@ func (u *uplink) arrive(p *post) {
 	}
 }
 
-// receive passes the broker's answer to the oldest publish in flight.
+// receive gives the receipt r to the oldest publish in flight.
 func (u *uplink) receive(r pluginapi.Receipt) {
 	s := u.socket
 	p := s.inFlight[0]
@@ -291,7 +291,7 @@ func (u *uplink) disconnect() {
 	u.after(reconnectDelay, u.connect)
 }
 
-// dropSocket ends the connection, and records which publishes in flight may now be repeated or blamed.
+// dropSocket ends the connection. The publishes in flight may then be duplicated, or suspected of causing it.
 func (u *uplink) dropSocket() {
 	if u.socket == nil {
 		return

@@ -36,7 +36,7 @@ type handlerRun struct {
 	began  time.Duration
 	length time.Duration
 	err    error
-	delay  time.Duration // the long retry delay that err asks for, which begins when the whole batch ends
+	delay  time.Duration // the long retry delay that err requests; it starts when the whole batch ends
 	snooze bool          // err is a snooze
 	hangs  bool          // the run blocks until the test ends the endless fault
 
@@ -138,7 +138,7 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 }
 
 // failsAsAWhole reports whether an inbox batch returns an error for every message, as after a
-// failed bulk statement. That must not cost any message an attempt.
+// failed bulk statement. Such a failure must not count as an attempt for any message.
 func (w *world) failsAsAWhole(runs []handlerRun) bool {
 	failed := slices.DeleteFunc(slices.Clone(runs), func(r handlerRun) bool {
 		return r.err != errHandler //nolint:errorlint // a wrapped one is an explicit outcome

@@ -34,7 +34,7 @@ func newLeaseSession(conn *connection) leaseSession {
 	return s
 }
 
-// call makes a round trip. An outage or lostRequests fault fails only calls that have not reached the broker.
+// call makes a round trip to the broker. Once the call has arrived there, an outage or lostRequests cannot fail it.
 func (s leaseSession) call(atBroker func()) error {
 	done := false
 	err := s.conn.call(func() {
@@ -119,7 +119,7 @@ func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 }
 
 // checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal and
-// local retries, a graceful restart is no valid reason, unless the plugin logs that it interrupted a fetch.
+// local retries, a graceful restart must not cause that, unless the plugin logs that it interrupted a fetch.
 func (w *world) checkGivenUp(x *excuses) {
 	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Defaults)
 	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }

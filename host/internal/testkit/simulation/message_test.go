@@ -43,7 +43,7 @@ type message struct {
 	partition string
 	kind      string
 	padding   int
-	delay     time.Duration // the broker delays it by this long, so order checks skip it
+	delay     time.Duration // the delivery delay at the broker; order checks skip delayed messages
 }
 
 func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }

@@ -19,8 +19,8 @@ const haltTime = 4 * time.Second
 type attempt struct {
 	number int
 	span
-	failed bool          // the failure counts as an attempt
-	delay  time.Duration // the long retry delay that it asked for
+	failed bool          // the run failed, and counts against the attempt limit
+	delay  time.Duration // the long retry delay that the handler requested
 }
 
 // checkNotHalted checks that no move forbids the process to run or publish a message now. The caller holds w.mu.

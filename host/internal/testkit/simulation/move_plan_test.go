@@ -16,8 +16,8 @@ const (
 	moveTime = 20 * time.Second
 )
 
-// The delays of some messages and retries in a run with moves. Some end during the drain, and some
-// after the move.
+// The range of message and retry delays in a run with moves. A short delay ends while the old broker is
+// drained, and a long one after the move.
 const (
 	shortestMovedDelay = 8 * time.Second
 	longestMovedDelay  = 50 * time.Second
@@ -45,8 +45,8 @@ const (
 
 // move is a planned move between brokers. Its fields are printed after a failure.
 type move struct {
-	At     time.Duration // when it begins, unless the previous move is still running
-	To     int           // an index of world.sites
+	At     time.Duration // the start time; the move also waits for the previous one to end
+	To     int           // the target broker, as an index into world.sites
 	Ending ending
 	Limit  int   // how many messages the move may store in the journal, until the operator raises the limit
 	Late   stage // if set, an old replica is cut off from the journal from this stage until after the move
@@ -93,7 +93,7 @@ func (p *plan) addMoves(d dice, c config) {
 	p.endless = endless{} // an endless fault could block the drain
 	p.load.Failures = max(p.load.Failures, 0.1)
 	for i := range p.appScripts {
-		p.appScripts[i].inTx = true // a move cannot hold back a direct publish
+		p.appScripts[i].inTx = true // use the outbox, because a move cannot pause direct publishes
 	}
 	calm := d.of("calm").chance(0.3) // without faults, any duplicate is a failure
 	if calm {
@@ -108,7 +108,7 @@ func (p *plan) addMoves(d dice, c config) {
 			Ending: pick(d.of("ending"), finished, finished, finished, finished, aborted, abortedEarly, rolledBack),
 			Limit:  pick(d.of("limit"), 0, 0, 3),
 		}
-		// A move can finish only if some replica reaches the journal, so a sole replica is cut off only in other moves.
+		// A move needs a replica that reaches the journal. So a sole replica is cut off only if the move will not finish.
 		if (c.Replicas > 1 || m.Ending != finished) && d.of("has late").chance(0.4) {
 			m.Late = pick(d.of("late"), beginning, draining, deploying, deploying)
 		}

@@ -29,9 +29,9 @@ type mover struct {
 	ctx      context.Context // done once the move has taken too long
 	from, to *site
 
-	progress *sources.Progress // as last read
+	progress *sources.Progress // the most recently read progress
 	refusal  error             // the error of the latest command
-	late     *process          // nil unless a replica was cut off
+	late     *process          // the replica that was cut off from the journal, or nil
 	endCut   func()
 }
 
@@ -76,7 +76,7 @@ func (m *mover) finish() {
 	m.reach(deploying)
 	m.deploy(m.to)
 	for m.ctx.Err() == nil && !m.tryFinish() {
-		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the old broker needs another drain, which takes a replica with the old settings
+		if !m.progress.Drained || m.progress.Check.Refused > 0 { // only a replica with the old settings can drain the old broker again
 			m.deploy(m.from)
 			m.awaitDrain()
 		}
@@ -141,7 +141,7 @@ func (m *mover) try(command func(*sources.State) error) bool {
 	return m.refusal == nil
 }
 
-// insist repeats a command until it is accepted.
+// insist repeats a command until it is accepted or m.ctx ends.
 func (m *mover) insist(command func(*sources.State) error) {
 	for m.ctx.Err() == nil && !m.try(command) {
 		time.Sleep(pollInterval)

@@ -32,8 +32,8 @@ func eventsOf(changes []*change) (events []nameEvent) {
 	return events
 }
 
-// apply takes the message that is scheduled under the name before e, and returns the one that is scheduled
-// afterwards. Either may be nil. ok is false if e cannot happen in that state.
+// apply returns the message that is scheduled under the name after e, given the one scheduled before e.
+// Either may be nil. The second result is false if e cannot happen in that state.
 func (e nameEvent) apply(before *timer) (waiting *timer, ok bool) {
 	if e.sends != nil {
 		return nil, before == e.sends

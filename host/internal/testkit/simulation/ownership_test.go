@@ -30,7 +30,7 @@ type cancelledCall struct {
 	messages []message
 }
 
-// start identifies a handler call by process and time. The messages of a batch share one.
+// start identifies a handler call by process and time. All messages of a batch have the same start.
 type start struct {
 	process string
 	at      time.Duration
@@ -44,10 +44,10 @@ type lateStart struct {
 // tenure is the time in which one process owns a partition.
 type tenure struct {
 	owner, partition string
-	highest          int           // the highest offset that the owner had begun when it learned of the handover
-	revokedAt        time.Duration // zero until the broker asks for a handover
-	endedAt          time.Duration // forever while the process still owns the partition
-	lateStarts       []lateStart   // the messages that the owner has started after it must have learned of the handover
+	highest          int           // the highest offset that the owner had started when it learned of the handover
+	revokedAt        time.Duration // when the broker requested a handover; zero until then
+	endedAt          time.Duration // when the ownership ended; forever until then
+	lateStarts       []lateStart   // the messages that the owner started despite the handover
 }
 
 func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
@@ -126,8 +126,8 @@ func (o *ownership) checkStore(p *process, name string) {
 	}
 }
 
-// knownAt returns the time by which the owner must know of a handover, and must have called the handler for
-// every message that it had begun. It allows for the batch wait, and for crash detection and inbox calls.
+// knownAt returns the time by which the owner must have noticed a handover, and called the handler for every
+// message already in flight. It allows time for filling a batch, crash detection and inbox calls.
 func (o *ownership) knownAt(t *tenure) time.Duration {
 	return t.revokedAt + 2*maxLatency + batchWait + 3*o.w.load.JournalLatency
 }

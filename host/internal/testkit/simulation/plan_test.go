@@ -44,7 +44,7 @@ type load struct {
 	Snoozes        float64
 	JournalLatency time.Duration // the longest latency without a fault
 
-	// The first run of one message may take long, or ask for a long delay.
+	// LongRun and LongDelay each name a message, if any, whose first run is very slow or requests a long retry delay.
 	LongRun, LongDelay string
 }
 
@@ -94,14 +94,14 @@ type fault struct {
 	at, length time.Duration
 	replica    int
 	queue      string // the destination that the fault breaks, if any
-	hidden     bool   // package driver must hide this fault, so it allows no duplicates
+	hidden     bool   // package driver must recover from this fault without causing duplicates
 
 	// If during is set, the fault's start time is relative to that stage of a move.
 	during moveStage
 
 	// If trigger is set, the fault waits for a replica to make that call, and then hits that replica.
 	trigger memjournal.Call
-	skips   int // how many such calls to skip first
+	skips   int // how many trigger calls to skip before the fault begins
 
 	// A journal fault affects this share of the listed calls, or of all calls if the list is nil. A
 	// destination's fault affects this share of the publishes.
@@ -202,8 +202,8 @@ func drawPlan(d dice, c config) plan {
 	return p
 }
 
-// drawIsolation cuts a replica off from the broker, and then from the journal until another has taken
-// over the outbox. Its publishes in transit arrive late, unless it aborts them.
+// drawIsolation cuts a replica off from the broker, and then from the journal until another replica takes over
+// the outbox. The first replica's publishes in flight arrive late, unless it aborts them.
 func (p *plan) drawIsolation(d dice, c config) []fault {
 	cut := fault{kind: cutOff, at: p.busyMoment(d.of("at")), length: 18 * time.Second, replica: d.of("replica").between(0, c.Replicas-1)}
 	delay := d.of("delay").duration(100*time.Millisecond, 4*time.Second)

@@ -38,8 +38,8 @@ type process struct {
 	die      context.CancelFunc
 	shutDown context.CancelFunc
 
-	offJournal    atomic.Bool // all its journal calls fail
-	reportedStall bool        // used only by the stall watcher's goroutine
+	offJournal    atomic.Bool // if set, all the process's journal calls fail
+	reportedStall bool        // an earlier check saw a stall report; only the stall watcher uses this field
 
 	// Guarded by w.mu.
 	frozenUntil, cutUntil time.Duration
@@ -53,7 +53,8 @@ type process struct {
 	cables                []*cable
 	plugin                plugins.Generation
 
-	// When the circuit last opened, when it may probe, and its probes since it was last closed. Guarded by w.mu.
+	// The time that the circuit last opened, the time of its next probe, and the messages used as probes since it
+	// last closed. Guarded by w.mu.
 	openedAt, probeAt time.Duration
 	probes            []string
 }
@@ -68,7 +69,7 @@ func (w *world) newProcess(replica, number int) *process {
 	opts := []host.Option{
 		host.WithLogger(slog.New(&historyLog{p: p})),
 		host.WithMemoryBudget(w.Budget),
-		host.WithBreaker(maxFaults+1, time.Hour), // otherwise the host rightly gives up on a plugin that is killed often
+		host.WithBreaker(maxFaults+1, time.Hour), // by default, the host gives up on a plugin that is killed this often
 	}
 	if w.Defaults {
 		opts = append(opts, host.WithServiceDefaults())
@@ -206,8 +207,8 @@ func (p *process) awaitThaw() bool {
 	return p.awaitTime(p.life, func() time.Duration { return p.frozenUntil })
 }
 
-// awaitTime waits until a time that faults can postpone. It returns false if ctx ends first, and
-// calls until with w.mu held.
+// awaitTime sleeps until the time that the function until returns, which faults can postpone. It calls that
+// function with w.mu held, and returns false if ctx ends first.
 func (p *process) awaitTime(ctx context.Context, until func() time.Duration) bool {
 	w := p.w
 	for {

@@ -88,7 +88,7 @@ func (w *world) remembersDrop(name string) bool {
 	return dropped && (marked || w.source().Counts == core.CountNative && int(w.deliveries[name]) > w.MaxAttempts)
 }
 
-// seemsToCrash reports whether a host has blamed a message for its crashes, and there were enough to justify that.
+// seemsToCrash reports whether a host has logged a message as the cause of crashes, and enough crashes happened.
 func (x *excuses) seemsToCrash(name string) bool {
 	const crashes = 4
 	w, disruptions := x.w, 0

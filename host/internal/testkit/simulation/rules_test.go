@@ -33,18 +33,18 @@ const longestCircuitPause = 4 * time.Second
 
 const rateBurst = 2
 
-// rareRules are the rules that only some seeds have, so that most runs stay easy to read.
+// rareRules holds the handler options that only some seeds use, so that most runs stay easy to read.
 type rareRules struct {
 	Timeout     time.Duration
 	Snoozes     int
-	SnoozeTotal time.Duration // zero without SnoozeLimit
+	SnoozeTotal time.Duration // the total snooze time that SnoozeLimit allows; zero without that rule
 	Floor       time.Duration
 	Breaker     bool
 	Rate        float64
 	SharedRate  float64
 
 	// Handlers sometimes fail with errSpecial, for which an OnError or OnPanic rule sets Reaction.
-	Special  string // none, error or panic
+	Special  string // how handlers fail with errSpecial: none, error or panic
 	Reaction host.Reaction
 
 	Routing     string // none, header, field, func or events
@@ -79,7 +79,7 @@ func (c config) drawRareRules(d dice) rareRules {
 	if d.of("shares rate").chance(0.1) {
 		r.SharedRate = pick(d.of("shared rate"), 5.0, 50)
 	}
-	// Batches get no special failures: a panic fails the whole batch, and with the inbox an error may cost no attempt.
+	// Batch handlers never use errSpecial: a panic fails the whole batch, and an inbox error may not count as an attempt.
 	if c.Batch == 0 && d.of("has special").chance(0.3) {
 		reactions := []host.Reaction{host.AsRetry, host.AsDrop, host.AsAck}
 		if c.Backoff > 0 { // otherwise the source may have no way to delay a retry

@@ -20,7 +20,7 @@ const (
 type scheduling struct {
 	Names       int // the number of schedule names, kept small so that calls collide; 0 if nothing is scheduled
 	InHandlers  bool
-	BrokerDelay time.Duration // the broker itself delays an unnamed message by less than this
+	BrokerDelay time.Duration // unnamed messages with a delay below this limit are delayed by the broker
 }
 
 // script is a sequence of schedule and cancel calls. They all use one schedule name, so two transactions

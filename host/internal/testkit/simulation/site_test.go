@@ -40,8 +40,8 @@ func (s *site) unfinished() []memory.Settlement {
 	})
 }
 
-// published returns a queue's messages on all brokers, oldest first. It omits output that was sent to a broker
-// after the service had moved away, which thus counts as lost. The caller does not hold w.mu.
+// published returns a queue's messages on all brokers, oldest first. Messages sent to a broker that the service
+// had already left are omitted, so they count as lost. The caller does not hold w.mu.
 func (w *world) published(queue string) (all []memory.Message) {
 	for _, s := range w.sites {
 		messages := s.broker.Published(queue)

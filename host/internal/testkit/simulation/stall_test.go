@@ -29,7 +29,7 @@ type watcher struct {
 	w          *world
 	remains    []history.Event // the unfinished messages at the latest check
 	outputs    int             // the result of countOutputs at the latest check
-	progressAt time.Duration   // the last time that messages made progress, or had a reason to wait
+	progressAt time.Duration   // the last time that messages made progress, or were waiting for a valid reason
 	failed     bool
 
 	faultsEnded time.Duration // world.faultsEnded at the latest check
@@ -57,7 +57,7 @@ func (v *watcher) look() {
 	if delayed && !w.isBrokenNow() { // the delay before a publish is retried can last beyond the end of the fault
 		v.progressAt = w.now()
 	}
-	// A host need not report these faults: they break only the driver's connection, whose state it cannot see.
+	// The host cannot see the state of the driver's connection, so it need not report faults that break only that.
 	if slices.ContainsFunc(w.injected, func(s *injectedFault) bool {
 		return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers)
 	}) {
@@ -189,11 +189,11 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	w := v.w
 	w.mu.Lock()
 	logged := p.loggedStall
-	// A wait can begin a moment before the fault that prolongs it.
+	// Allow one second of slack, because a message may have started to wait just before the fault.
 	caused := slices.ContainsFunc(w.injected, func(s *injectedFault) bool {
 		return s.kind != pause && s.kind != rebalance && s.kind != moving && w.now() >= s.from+stallAfter-time.Second
 	})
-	caused = caused || w.Inbox && w.endless.Handler == hangs // a redelivery waits for that handler's transaction
+	caused = caused || w.Inbox && w.endless.Handler == hangs // a redelivery can stall on the hung handler's inbox transaction
 	if !caused && w.now() > stallAfter {
 		w.tally.add(checkFalseStalls, "")
 	}

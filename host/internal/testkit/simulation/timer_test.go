@@ -14,9 +14,9 @@ import (
 
 // timer is a scheduled message.
 type timer struct {
-	id       string // its payload
+	id       string // the message's payload, which identifies it
 	due      time.Duration
-	buffered *change // set if a handler without the inbox scheduled the message and then succeeded
+	buffered *change // the schedule call, if a handler without the inbox made it and then succeeded
 
 	// Set by checkTimers.
 	sent    bool

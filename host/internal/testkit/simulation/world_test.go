@@ -54,20 +54,20 @@ type world struct {
 
 	mu            sync.Mutex // never held during a call to the broker or the database
 	events        []history.Event
-	simultaneous  int      // the number of events with the same time as the latest
+	simultaneous  int      // the number of events with the same timestamp as the latest event
 	problems      []string // the failures that history.Check cannot find
 	tally         tally
 	replicas      []replica
 	outages       int
 	brokerUpAt    time.Duration // the end of the latest outage
 	injected      []*injectedFault
-	faultsEnded   time.Duration        // forever until the last fault has ended
+	faultsEnded   time.Duration        // when the last fault ended; forever until then
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
 	quietUntil    time.Duration        // the end of the latest snooze, which may have become an in-memory retry
 	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
 	failedWrites  []time.Duration      // the times at which a journal write returned an error
 	runs          map[string]int       // handler runs by message
-	failures      map[string]*failures // by message, if its handler has failed or snoozed
+	failures      map[string]*failures // the failures of each message whose handler has failed or snoozed
 	deliveries    map[string]uint32    // the broker's delivery counts at the last checkHistory
 	givenUp       []string             // the messages that the source has discarded at its delivery limit
 	unseenGiveUps int                  // how many of givenUp never reached a host, according to the plugins' logs
@@ -77,19 +77,19 @@ type world struct {
 	commits       int
 	timers        map[string]*timer   // by ID
 	changes       []*change           // the calls that schedule and cancel messages
-	successes     map[string][]*timer // by message: what each successful run without the inbox scheduled, or nil
+	successes     map[string][]*timer // by message, the timer (or nil) of each successful run without the inbox
 
 	home        *site                // the broker that the service uses; it changes when a move finishes
 	producersAt *site                // where new messages are published
 	halted      bool                 // a move has drained the old broker but not ended, so nothing may run
-	attempts    map[string][]attempt // by message
+	attempts    map[string][]attempt // the finished handler runs of each message
 
 	pluginCouldNotConnect bool // a host has started a plugin while the broker was out of reach
 }
 
 // replica is a slot in the deployment. It runs one process at a time.
 type replica struct {
-	current  *process // nil while it is down
+	current  *process // the running process, or nil while the replica is down
 	downtime time.Duration
 	site     *site // the broker that its next process will use
 }
@@ -305,7 +305,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 		w.stored[e.Message] = true
 	}
 	if p := w.process(c.Replica); p != nil && c.Action == memjournal.Claimed {
-		p.uncounted = false // the exemption covers only calls in flight, and a claim is new work
+		p.uncounted = false // a new claim shows that the process is live again, so the move checks apply
 	}
 	if c.Action == memjournal.Stored {
 		w.owners.checkStore(w.process(c.Replica), e.Message)
@@ -353,7 +353,8 @@ func (w *world) awaitIdle() {
 	}
 }
 
-// isBusy reports whether a handler is running, a long retry delay lasts, or the history has grown past recorded.
+// isBusy reports whether a handler is running, a long retry delay is pending, or the history has more events
+// than the given number.
 func (w *world) isBusy(recorded int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transport has all methods of hosttest's transport except that of hostlink.Repeatable.
+// transport has all the methods of hosttest's transport, except the one for hostlink.Repeatable.
 type transport interface {
 	pluginapi.Transport
 	process.GenerationObserver
