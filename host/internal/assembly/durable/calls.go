@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// How long after a failure a journal call still counts as waiting. Each period is longer than the delay
+// A failed journal call still counts as waiting for one of these periods. Each is longer than the delay
 // before the call is retried.
 const (
 	repeatedSoon   = 10 * time.Second
@@ -33,7 +33,7 @@ type calls struct {
 	takeTokens                                    *call
 	readMarks, writeMark                          *call
 
-	all []*call // in the order in which they are reported
+	all []*call // every kind of call, in reporting order
 
 	mu      sync.Mutex
 	relayed map[string]uint64 // messages that this host has removed from the outbox, by endpoint

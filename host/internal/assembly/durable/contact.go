@@ -13,7 +13,8 @@ const (
 	// rejoinAfter is how long a replica must hold its lease again before it takes work back from the others. It
 	// is longer than one lease, so that a single successful heartbeat causes no rebalance.
 	rejoinAfter = 10 * time.Second
-	// takenOverWithin is how long a working replica takes to notice a silent one, and take over.
+	// takenOverWithin is how long a working replica takes to notice that another's heartbeats have stopped, and
+	// to take over its work.
 	takenOverWithin = 11500 * time.Millisecond
 	// recentlySeen is the longest time between the heartbeats of a working replica.
 	recentlySeen = 5 * time.Second
@@ -26,7 +27,7 @@ const (
 type contact struct {
 	lost        bool
 	lostAt      time.Time
-	leasedSince time.Time // since when the lease has been valid without a gap
+	leasedSince time.Time // the start of the current unbroken lease
 }
 
 func (c *contact) update(previous, current *shared.View) {
@@ -34,7 +35,7 @@ func (c *contact) update(previous, current *shared.View) {
 		c.leasedSince = time.Now()
 	}
 	switch {
-	// One failure is not enough, because a heartbeat also times out if the process was frozen.
+	// Wait for two failed heartbeats, because a single one can time out when the process was frozen.
 	case !current.Lease.Valid() && current.Err != nil && previous.Err != nil:
 		if !c.lost {
 			c.lost, c.lostAt = true, time.Now()

@@ -91,7 +91,7 @@ type Tx interface {
 	CancelScheduled(ctx context.Context, name string) (bool, error)
 }
 
-// Outbox has the method of host.Tx.
+// Outbox has the same method as host.Tx.
 type Outbox interface {
 	Enqueue(ctx context.Context, c journaltype.Copy, delay time.Duration) error
 }

@@ -20,12 +20,12 @@ const (
 	restPerCount = 50
 )
 
-// counter polls a number of stored messages. The host cannot keep the count itself, because
+// counter periodically counts stored messages. The host cannot track the number in memory, because
 // operators and other replicas change the store too. A nil counter does nothing.
 type counter[T any] struct {
 	query       func(context.Context) (T, error)
 	timeout     time.Duration
-	maxInterval time.Duration // between the starts of two slow counts
+	maxInterval time.Duration // the longest time between the starts of two slow counts
 	open        context.Context
 	cancel      context.CancelFunc
 	goroutine   sync.WaitGroup
@@ -39,7 +39,7 @@ func newCounter[T any](query func(context.Context) (T, error), timeout, maxInter
 	return c
 }
 
-// start counts now, and again at intervals until close.
+// start runs the first count, and repeats it in the background until the counter is closed.
 func (c *counter[T]) start(ctx context.Context) {
 	if c != nil {
 		c.startAfter(c.count(ctx))
@@ -59,7 +59,7 @@ func (c *counter[T]) startAfter(rest time.Duration) {
 }
 
 // count runs the query, and returns the delay until the next one. After an error it keeps the previous
-// result, and leaves the reporting to the journal's other users.
+// result. It does not report the error, because other journal calls will.
 func (c *counter[T]) count(ctx context.Context) (rest time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

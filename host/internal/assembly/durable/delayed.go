@@ -14,8 +14,8 @@ import (
 // lateWrites is how long after the end of a move another replica may still store a message for it.
 const lateWrites = 30 * time.Second
 
-// newDelayCounter counts the delayed messages that moves between brokers have stored. Counting reads all
-// entries, so it stops once there are none, and starts again with the next move.
+// newDelayCounter returns a counter of the delayed messages that were stored during moves between brokers.
+// A count reads all entries, so the counter pauses once it finds none, and resumes with the next move.
 func newDelayCounter(p *Parts) *counter[map[core.Destination]int] {
 	var (
 		previous *sources.Record

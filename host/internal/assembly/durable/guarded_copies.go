@@ -29,7 +29,7 @@ func (g guardedPlain) Park(ctx context.Context, c journaltype.Copy, row, reason 
 
 func (g guardedPlain) Due(ctx context.Context, n int) ([]journaltype.Row, error) {
 	rows, err := isolateQuery(func() ([]journaltype.Row, error) { return g.journal.Due(ctx, n) })
-	rows = slices.Clone(rows) // the journal may keep using their memory
+	rows = slices.Clone(rows) // the journal may reuse the memory of the rows
 	for i := range rows {
 		c := &rows[i].Copy
 		*c = unpackOptions(*c)

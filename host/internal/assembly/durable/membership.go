@@ -27,9 +27,9 @@ type membership struct {
 	self          shared.Member
 	subscriptions []Subscription
 	joined        bool
-	previous      shared.View      // only onHeartbeat uses it
-	orphans       *lograte.Orphans // only onHeartbeat uses it
-	contact       contact          // only onHeartbeat uses it
+	previous      shared.View      // the result of the previous heartbeat; only onHeartbeat uses it
+	orphans       *lograte.Orphans // logs orphaned outbox messages; only onHeartbeat uses it
+	contact       contact          // tracks whether this replica is cut off; only onHeartbeat uses it
 	shortageAt    time.Time        // when a connection shortage was last logged; only onHeartbeat uses it
 }
 

@@ -29,7 +29,7 @@ type named struct {
 
 type namedCounts struct{ waiting, orphaned int }
 
-// newNamed returns the components, which call wake when messages are due.
+// newNamed creates the components for named messages. They call wake when messages are due.
 func newNamed(r *Runtime, wake func()) *named {
 	store := r.o.Journal.parts.Named
 	n := &named{r: r}

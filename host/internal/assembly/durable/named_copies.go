@@ -44,11 +44,11 @@ func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]jo
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	claimed, err := w.watch.Claim(ctx, c)
-	if err != nil || len(claimed) == 0 { // ignore the error, which stall detection reports, so that copies are still claimed
+	if err != nil || len(claimed) == 0 { // still claim copies after an error, which stall detection reports
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	for i := range claimed {
-		claimed[i].Copy.Endpoint = c.Endpoint // for the log
+		claimed[i].Copy.Endpoint = c.Endpoint // only the log uses this field
 	}
 	return claimed, nil
 }

@@ -69,8 +69,8 @@ func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 	return w, true
 }
 
-// Alone reports whether the journal shows that no other replica has a subscription. Without a shared journal
-// that is unknown, and it returns false.
+// Alone reports whether this is the only replica with the given subscription. Without a shared journal
+// that is unknown, and Alone returns false.
 func (r *Runtime) Alone(at core.Destination) bool {
 	j := &r.o.Journal
 	if !j.IsShared() {

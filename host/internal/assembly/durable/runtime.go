@@ -59,7 +59,7 @@ type Subscription struct {
 	At                core.Destination
 	KeepOrder         bool
 	LetterReservesKey bool
-	// Memory, if set, limits its claimed retries.
+	// Memory, if set, limits the total size of the retries that the subscription claims.
 	Memory *budget.Budget
 	// Collects is set if the subscription only stores messages as dead letters. It
 	// then takes no replays, and is not announced to the other replicas.
@@ -67,7 +67,7 @@ type Subscription struct {
 	Replays  replay.Target
 	// SetPaused applies a pause that was requested for all replicas.
 	SetPaused func(paused bool)
-	// SetCutOff reports whether this replica has lost the journal while others may have the subscription.
+	// SetCutOff is called with true when this replica cannot reach the journal and others may take over.
 	SetCutOff func(cutOff bool)
 	Log       *slog.Logger
 }
@@ -206,7 +206,7 @@ func (r *Runtime) Delayer(endpoint string) publish.Delayer {
 
 // Load joins the other replicas, and reads the blocked keys, the crash marks and the first copies.
 func (r *Runtime) Load(ctx context.Context) error {
-	// Limit the wait: the subscriptions are already open, and would keep their partitions from other replicas.
+	// Set a timeout, because the open subscriptions keep their partitions from other replicas while Load waits.
 	if r.member != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, batch.Timeout)

@@ -12,7 +12,7 @@ import (
 
 // ReadScheduled implements hostlink.ScheduleReader. The journal must keep named messages.
 func (j *Journal) ReadScheduled(ctx context.Context, endpoints []string) (s hostlink.Scheduled, err error) {
-	// A due named message becomes a copy, so read the named ones first to miss none.
+	// A named message becomes a copy when it is due. Read the named messages first, so that none is missed.
 	named, err := j.parts.Named.NextDue(ctx, endpoints)
 	if err != nil {
 		return s, err

@@ -17,10 +17,10 @@ import (
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
 type Status struct {
 	Waiting    int       // copies and stored local retries
-	Scheduled  int       // scheduled by the application; a plain journal counts them in Waiting
+	Scheduled  int       // messages scheduled by the application; a plain journal counts them in Waiting
 	Parked     int       // copies whose publish has failed
 	Orphaned   int       // messages for endpoints or subscriptions that are not configured
-	OrphanedIn string    // where some of them are, such as diagnosis.InRetries
+	OrphanedIn string    // a store that has orphaned messages, such as diagnosis.InRetries
 	NextDue    time.Time // the earliest due time of a stored retry that has not started, or zero
 	Err        error     // see Runtime.Err
 
@@ -32,7 +32,7 @@ type Status struct {
 	OutboxBusy bool
 	Replicas   []shared.Replica
 	Self       int64 // the ID of this host in Replicas
-	viewFailed bool  // Replicas is out of date
+	viewFailed bool  // the latest heartbeat failed, so Replicas is out of date
 
 	TableBytes map[string]int64 // see shared.View; it must not be modified
 	Lock       *shared.LockWait // see shared.View; it must not be modified

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// watchedShared records the progress of the shared journal's calls that can make messages wait.
+// watchedShared records the progress of those calls to a shared journal that can delay messages.
 type watchedShared struct {
 	shared.Store
 	calls *calls
@@ -79,7 +79,7 @@ func (w watchedTx) Commit(ctx context.Context, messages []stored.Outgoing) error
 	return err
 }
 
-// outageOnly returns nil for an error that is the message's or the handler's fault.
+// outageOnly returns err, or nil if the message or its handler caused the error.
 func outageOnly(err error) error {
 	if errors.Is(err, shared.ErrUnavailable) || errors.Is(err, context.Canceled) {
 		return err

@@ -171,7 +171,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	return nil
 }
 
-// retryOpen opens the subscription again, while that fails with a transient fault and ctx lasts.
+// retryOpen tries to open the subscription until it succeeds, the fault is permanent or ctx ends.
 // cause is the error of the first attempt.
 func (sub *Subscription) retryOpen(ctx context.Context, g *Generation, cause error) (*stream.Attachment, error) {
 	sub.supervisor.o.Log.Warn("subscription could not be opened; trying again", "subscription", sub.name(), "error", cause)

@@ -5,7 +5,7 @@ package endpoint
 import "errors"
 
 // PolicyError reports that a subscription's rules need capabilities that its source lacks. It fails startup.
-// After startup it stops only that subscription, until the source has them again.
+// After startup it stops only that subscription, until the source has those capabilities again.
 type PolicyError struct {
 	Reason string
 	Err    error

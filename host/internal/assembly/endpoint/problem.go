@@ -33,8 +33,8 @@ func (sub *Subscription) currentProblem() *problem {
 	return cmp.Or(sub.unopened.Load(), sub.problem.Load())
 }
 
-// setUnopened records and logs that a restarted plugin could not open the subscription. It records nothing
-// unless the current value is still old, because a later plugin may have opened the subscription meanwhile.
+// setUnopened records and logs that a restarted plugin could not open the subscription. It records the error
+// only if sub.unopened == old, because a later plugin may have opened the subscription meanwhile.
 func (sub *Subscription) setUnopened(old *problem, cause error) {
 	p := &problem{errtext.Screenful(cause.Error()), time.Now()}
 	if old != nil {
@@ -53,11 +53,11 @@ func (sub *Subscription) setProblem(reason string) {
 		sub.problem.Store(&problem{reason, time.Now()})
 		o.Log.Warn("subscription is down", "subscription", sub.name(), "code", core.LogStream.String(), "reason", reason)
 	case old == nil:
-	case reason != "": // a failed retry may give a better reason
+	case reason != "": // the problem continues; keep the newest reason
 		sub.problem.Store(&problem{reason, old.since})
 	default:
 		sub.problem.Store(nil)
-		if state := sub.o.Consumer.State(); state.Attached && !state.Ended && !o.Host.Stopping() { // a plugin also clears the problem when a stream ends
+		if state := sub.o.Consumer.State(); state.Attached && !state.Ended && !o.Host.Stopping() { // the end of a stream also clears the problem, but is no recovery
 			o.Log.Info("subscription has recovered", "subscription", sub.name())
 		}
 		o.Host.Changed()

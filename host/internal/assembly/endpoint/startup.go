@@ -22,8 +22,8 @@ type startupWait uint8
 
 const (
 	startupWaiting   startupWait = iota
-	startupAnswered              // the attempt ended in time
-	startupContinued             // startup stopped waiting first
+	startupAnswered              // the attempt ended while startup was waiting
+	startupContinued             // startup went on without the attempt's result
 )
 
 // AwaitOpen returns the result of the first attempt to open the endpoint. If an optional endpoint
@@ -73,7 +73,7 @@ func (s *Supervisor) answersStartup(g process.Generation) bool {
 	return true
 }
 
-// reportOpened does not block, because startup reads only the first result.
+// reportOpened passes a result to AwaitOpen. It never blocks, because only the first result is read.
 func (s *Supervisor) reportOpened(err error) {
 	monitor.TrySend(s.opened, err)
 }

@@ -35,7 +35,7 @@ type Status struct {
 	// Only Supervisor.Status sets the remaining fields.
 	Restarts  uint64   // plugin restarts, except those that only retry the connection
 	Discarded uint64   // messages that the plugins have discarded
-	Stderr    []string // of the last plugin that started
+	Stderr    []string // the stderr output of the last plugin that started
 	Panic     string   // the first line of the latest panic since the endpoint was up
 }
 

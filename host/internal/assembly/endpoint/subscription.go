@@ -41,7 +41,7 @@ type Subscription struct {
 	reopening   atomic.Bool
 	fatalErr    error // guarded by the supervisor's lock
 	stats       atomic.Pointer[transportpb.SubscriptionStats]
-	problem     atomic.Pointer[problem] // as the plugin reports it; nil while there is none
+	problem     atomic.Pointer[problem] // the problem that the plugin reports, or nil
 	unopened    atomic.Pointer[problem] // why the subscription could not be opened again; otherwise nil
 	staleBefore atomic.Uint64           // the value of Counters.Stale when the current generation came up
 }

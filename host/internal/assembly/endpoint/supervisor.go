@@ -80,7 +80,7 @@ type Supervisor struct {
 	stop           context.CancelFunc // ends the restarts
 	cancelExitWait context.CancelFunc // ends the wait for the last plugin to exit
 	done           chan struct{}      // closed when supervise has returned
-	outageLogged   time.Time          // only supervise uses it
+	outageLogged   time.Time          // when an outage was last logged; only the supervise goroutine uses it
 
 	mu          sync.Mutex
 	live        *Generation // nil while the endpoint is down
@@ -242,11 +242,11 @@ func (s *Supervisor) onDown(g process.Generation, cause error) {
 	s.o.Log.Warn("plugin is lost", "generation", g.Generation(), "error", cause)
 	s.setState(Restarting, cause)
 	for _, sub := range s.subs {
-		sub.stats.Store(nil) // the next plugin reports only changes, so old statistics would stay
+		sub.stats.Store(nil) // the next plugin reports only changes, so it might never replace these
 	}
 	s.detach(cause)
 	for _, sub := range s.subs {
-		sub.problem.Store(nil) // cleared after detach, or the host would look ready for a moment
+		sub.problem.Store(nil) // clear this only after detach, or the host would briefly look ready
 	}
 	s.o.Host.Changed()
 }
@@ -286,7 +286,7 @@ func (s *Supervisor) onLink(g process.Generation, up bool, reason string) {
 		s.linkDown = !up
 		if changed && up {
 			s.history.set(Up, "")
-		} else if !up { // even if already down: a failed reconnect may give a better reason
+		} else if !up { // record this even if already down, to keep the newest reason
 			s.history.set(Disconnected, cmp.Or(reason, "the connection is lost"))
 		}
 	})

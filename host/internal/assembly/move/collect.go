@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// adoptTimeout is the deadline of a write, which the journal enforces.
+	// adoptTimeout limits the journal write that takes over a broker's delayed messages. The journal enforces it.
 	adoptTimeout = 5 * time.Second
 	// A message that is due within dueMargin stays at the broker. Its delivery could otherwise overtake the
 	// journal write, which would then store a duplicate after later messages of its key.
@@ -121,7 +121,7 @@ func (c *collector) collectCopies(ctx context.Context, s *Subscription, source *
 	})
 }
 
-// withQuota calls store with as many of the first messages as there is room for.
+// withQuota calls store with the longest prefix of page that the quota allows.
 func (c *collector) withQuota(ctx context.Context, page []*stored.Message, store func([]*stored.Message) error) error {
 	if c.record.Load() == nil { // the move has ended
 		return errNoRoom

@@ -41,11 +41,11 @@ type Endpoint struct {
 
 	record  atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
 	quota   quota
-	retired bool // only retire uses it
+	retired bool // the method retire has run; nothing else uses this field
 
 	mu       sync.Mutex
 	follower sources.Follower
-	own      []stored.Source // as of the latest noteSources
+	own      []stored.Source // the endpoint's sources at the latest call of noteSources
 
 	// Only Tracker.report uses these.
 	sampled   time.Time // when the move of the latest sample began, or zero
@@ -59,7 +59,7 @@ type Endpoint struct {
 // Subscription is what a move needs of a host's subscription.
 type Subscription struct {
 	Consumer *engine.Consumer
-	// Collects means that it only stores messages as dead letters, which a move need not stop.
+	// Collects means that the subscription only stores messages as dead letters, so a move need not stop it.
 	Collects     bool
 	LocalRetries bool // the broker's deliveries do not count as attempts
 	// OrderKey returns the ordering key of a message, or "" unless its order is kept.
@@ -96,7 +96,7 @@ func (e *Endpoint) retire() {
 	}
 }
 
-// follow stops the handlers while the record shows a move, and resumes them afterwards.
+// follow stops the handlers while the journal's record shows a move, and resumes them afterwards.
 func (e *Endpoint) follow(record *sources.Record) {
 	moving, wasMoving := record.Moving(e.Name), e.record.Load() != nil
 	switch {
@@ -121,7 +121,7 @@ func (e *Endpoint) follow(record *sources.Record) {
 	e.record.Store(record)
 }
 
-// noteSources remembers the endpoint's current sources for missed, and returns their broker.
+// noteSources saves the endpoint's current sources in e.own, and returns their broker.
 func (e *Endpoint) noteSources() queue.Broker {
 	b := e.Broker()
 	e.mu.Lock()
@@ -228,7 +228,7 @@ func (e *Endpoint) onReported(room int, exhausted bool) {
 type quota struct {
 	left       atomic.Int64
 	collecting atomic.Int64 // messages that the collector may have reserved, but not stored yet
-	wanted     atomic.Bool  // set if used since the latest report; an idle replica reserves no room
+	wanted     atomic.Bool  // the quota was used since the latest report; an idle replica reserves no room
 	exhausted  atomic.Bool
 }
 

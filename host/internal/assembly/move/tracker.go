@@ -57,7 +57,7 @@ type Tracker struct {
 	scanErrors rate.Sometimes
 
 	// Only report uses these.
-	recorded []stored.Source // nil until a report has succeeded
+	recorded []stored.Source // the sources in the last successful report, or nil
 	warned   bool
 }
 
@@ -96,7 +96,7 @@ func (t *Tracker) BeforeConnect(ctx context.Context) {
 		return // the first heartbeat reads the moves instead, or fails the startup
 	}
 	for _, e := range t.endpoints {
-		e.missed(s.Record, 0) // the first call only remembers the record
+		e.missed(s.Record, 0) // ignore the result: this first call only saves the record
 	}
 }
 
@@ -179,7 +179,7 @@ func (t *Tracker) Leave(ctx context.Context) {
 	t.stop()
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	_ = monitor.Join(ctx, func() { // without this report, a later change of sources cannot show what was left
+	_ = monitor.Join(ctx, func() { // the final report lets a later run detect messages left at an old source
 		t.goroutines.Wait()
 		t.report(ctx, true)
 	})
@@ -274,7 +274,7 @@ func (t *Tracker) remember(s *sources.State) {
 	t.latest.Store(&snapshot{s, s.Changes(), s.Unread(), s.AllProgress()})
 }
 
-// scan does the work of a move that reads many messages, and so must not delay the reports.
+// scan collects and checks a move's messages. That is slow, so it runs apart from the reports.
 func (t *Tracker) scan(ctx context.Context) {
 	for _, e := range t.endpoints {
 		s := t.latest.Load().State

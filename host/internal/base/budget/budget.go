@@ -43,8 +43,8 @@ func New(bytes int64) *Budget {
 	return &Budget{bytes: bytes, floor: min(bytes, usualFloor), filled: make(chan struct{}, 1)}
 }
 
-// Add returns a new share whose limit never exceeds most. If divided is not nil, Run calls it after
-// each division, with no lock held.
+// Add returns a new share with a limit <= most. If the callback divided is not nil, Run calls it after
+// each division of the budget, with no lock held.
 func (b *Budget) Add(most int64, divided func()) *Share {
 	s := &Share{most: most, divided: divided}
 	if b == nil {

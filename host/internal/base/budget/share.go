@@ -13,7 +13,7 @@ import (
 type Share struct {
 	most, floor int64
 	divided     func()
-	filled      chan struct{} // the budget's, or nil
+	filled      chan struct{} // the same channel as Budget.filled, or nil
 	limit       atomic.Int64
 
 	// The highest use, and whether the limit was reached, since the budget was last divided.
@@ -26,8 +26,8 @@ type Share struct {
 	demand, granted int64
 }
 
-// Limit returns how many bytes the owner may hold, which the last message may exceed. waiting is the size of
-// its messages that may not finish soon. They do not count against the minimum share, so other messages can run.
+// Limit returns how many bytes the owner may hold; its last message may exceed the limit. The argument is the
+// size of the owner's blocked messages. They do not count against the minimum share, so other messages can run.
 func (s *Share) Limit(waiting int64) int64 {
 	return min(max(s.limit.Load(), s.floor+waiting), s.most)
 }
@@ -43,7 +43,7 @@ func (s *Share) Use(held int64, full bool) {
 	}
 }
 
-// Room calls Use, and returns how far held is below Limit.
+// Room calls Use, and returns Limit(waiting) minus the bytes held.
 func (s *Share) Room(held, waiting int64) int64 {
 	room := s.Limit(waiting) - held
 	s.Use(held, room <= 0)

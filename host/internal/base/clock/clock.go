@@ -20,7 +20,7 @@ type Clock struct {
 	alarms alarms
 	sets   uint64
 
-	wake chan struct{} // the earliest alarm changed
+	wake chan struct{} // signaled when the earliest alarm changes
 	stop context.CancelFunc
 	done chan struct{}
 }

@@ -41,7 +41,7 @@ func textOf(v slog.Value) string {
 	case slog.KindString:
 		return v.String()
 	case slog.KindAny:
-		return fmt.Sprint(v.Any()) // it recovers if an Error method panics
+		return fmt.Sprint(v.Any()) // fmt recovers if an Error method panics
 	default:
 		return ""
 	}

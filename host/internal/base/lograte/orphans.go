@@ -33,7 +33,7 @@ func NewOrphans(log *slog.Logger, text, fix string) *Orphans {
 	return &Orphans{log: log, text: text, fix: fix, due: make(map[core.Destination]time.Time)}
 }
 
-// Update takes all names that are orphaned now. The first call logs them at once.
+// Update replaces the set of orphaned names. The first call logs them all at once.
 func (l *Orphans) Update(current OrphanCounts) {
 	maps.DeleteFunc(l.due, func(at core.Destination, _ time.Time) bool {
 		_, orphaned := current[at]

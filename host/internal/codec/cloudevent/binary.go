@@ -12,7 +12,7 @@ import (
 // DefaultPrefix starts the header names on a transport that declares no prefix, as on HTTP.
 const DefaultPrefix = "ce-"
 
-// prefixes are read on every transport, because a bridge usually keeps a message's header names.
+// prefixes lists the header prefixes that Decode accepts on any transport, because bridges usually keep header names.
 var prefixes = [...]string{"ce_", DefaultPrefix, "cloudEvents:", "cloudEvents_"}
 
 // headerStyle says how a message's headers name attributes.

@@ -33,7 +33,7 @@ func Unquote(value string) string {
 
 // springEncoding says which of a message's headers hold JSON. The zero value means none.
 type springEncoding struct {
-	classes map[string]string // by header
+	classes map[string]string // the Java class of each header
 	all     bool
 }
 
@@ -99,7 +99,7 @@ func markAttributesAsStrings(hs core.Headers, style headerStyle) {
 			classes[header] = javaString
 		}
 	}
-	list, _ := json.Marshal(classes) // strings cannot fail
+	list, _ := json.Marshal(classes) // a map of strings always encodes
 	for i := range hs {
 		if strings.EqualFold(hs[i].Name, headerSpringTypes) {
 			hs[i].Value = list

@@ -33,7 +33,7 @@ func (e *Event) readStructured(payload []byte, invalidText error) (data []byte, 
 		return nil, errors.New("it has no specversion; the producer must set one")
 	}
 	e.Structured = true
-	for _, member := range slices.Sorted(maps.Keys(members)) { // so that "id" overrides "ID"
+	for _, member := range slices.Sorted(maps.Keys(members)) { // sorting makes "id" override "ID"
 		name := strings.ToLower(member)
 		if !isName(name) {
 			continue

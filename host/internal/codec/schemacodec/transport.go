@@ -31,7 +31,7 @@ type Source interface {
 
 type sourceKey struct{}
 
-// WithSource returns a context that holds s. It reaches a codec through the user's TypeFunc.
+// WithSource returns a context that holds s. The user's TypeFunc passes that context on to the codec.
 func WithSource(ctx context.Context, s Source) context.Context {
 	return context.WithValue(ctx, sourceKey{}, s)
 }

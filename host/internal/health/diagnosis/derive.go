@@ -20,20 +20,20 @@ const recovery = 3 * stall.Interval
 type Facts struct {
 	Now      time.Time
 	Serving  bool               // startup has ended, and shutdown has not begun
-	Findings []Finding          // including the effects of other findings
-	Sample   stall.Sample       // the latest
+	Findings []Finding          // all findings, including those that another finding causes
+	Sample   stall.Sample       // the latest sample of waiting work
 	Inbox    []core.Destination // the subscriptions that need the journal's connection pool
 
-	Replica string   // empty unless the journal is shared
-	Others  []Report // of the other replicas
+	Replica string   // this replica's name; empty unless the journal is shared
+	Others  []Report // the reports of the other replicas
 }
 
 // Result is the health that Derive computes from Facts.
 type Result struct {
 	Ready    bool
 	Stalls   []stall.Stall         // oldest first
-	Causes   []Finding             // this replica's, worst first
-	Problems []journaltype.Problem // of all replicas
+	Causes   []Finding             // this replica's root causes, worst first
+	Problems []journaltype.Problem // the problems of all replicas
 
 	findings []Finding // Causes and their effects
 }
@@ -41,7 +41,7 @@ type Result struct {
 // Memory is the state that Derive keeps between calls.
 type Memory struct {
 	Samples stall.History
-	// When findings first appeared, and when another one last explained them.
+	// These record when each finding first appeared, and when another finding last explained it.
 	seen, explained map[identity]time.Time
 }
 

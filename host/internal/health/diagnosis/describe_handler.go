@@ -119,7 +119,7 @@ func describeMemoryShort(f *Finding) text {
 // The causes of a Backlog finding.
 const (
 	RateLimited = "rate_limit"
-	Forwarding  = "forwarding" // its messages are in the journal, and wait for the endpoint in Detail
+	Forwarding  = "forwarding" // the subscription's messages wait in the journal for the endpoint in Detail
 )
 
 func describeBacklog(f *Finding) text {

@@ -24,7 +24,7 @@ type Calls struct {
 	Failed, Passed uint64
 	Error          string    // the error of the latest failure
 	MessageID      string    // the message of the latest failure
-	Changes        uint64    // failures of a different message than the previous failure
+	Changes        uint64    // how often a failure was of another message than the previous failure
 	RetriesWait    string    // where the latest retry waits, such as AtBroker; empty if there was none
 	RetriesDue     time.Time // when the last of the retries is due
 }
@@ -33,9 +33,9 @@ type Calls struct {
 // minute does not advance while nothing runs because the retries wait. The zero value is ready to use.
 type Failures struct {
 	latest   Calls
-	window   [stall.Samples]interval // a ring
+	window   [stall.Samples]interval // a ring buffer of the latest intervals
 	next     int
-	since    time.Time // the first failure after a whole window without one
+	since    time.Time // the time of the first failure after a full window without failures
 	failedAt time.Time
 }
 

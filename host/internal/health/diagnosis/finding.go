@@ -131,7 +131,7 @@ func (f *Finding) explains(effect *Finding) bool {
 		return false
 	case f.Kind == HandlersFailing && effect.Kind == DeadLetters && f.Messages != InDeadLetters:
 		return false
-	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // the effect's count comes from the journal, so it is stale
+	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // the other finding is stale, because its count comes from the failing journal
 		return true
 	default:
 		return f.holdsUp(effect.place())

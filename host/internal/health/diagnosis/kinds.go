@@ -15,11 +15,11 @@ type kind struct {
 	name     Kind
 	describe func(*Finding) text
 	critical bool // always critical; if false, Finding.Critical decides
-	// unready means that a critical finding of this kind makes the host unready.
+	// If unready is set, a critical finding of this kind makes the host report that it is not ready.
 	unready bool
 	// explains lists the kinds that this kind can cause in the subscriptions that it holds up.
 	explains []Kind
-	// after is how long a finding must last to count as a problem.
+	// after is the minimum duration of a finding that counts as a problem.
 	after time.Duration
 	// serviceWide means that every replica finds the problem itself, in the journal or at the broker.
 	serviceWide bool
@@ -27,7 +27,7 @@ type kind struct {
 	harmless bool
 	// sampled means that the finding can come from a stall, and so outlast its cause until the next sample.
 	sampled bool
-	// sums means that the counts of several replicas add up.
+	// If sums is set, the counts of all replicas are added up.
 	sums bool
 }
 
@@ -36,7 +36,7 @@ func waiting(more ...Kind) []Kind {
 	return append([]Kind{Blocked, KeysHeld, Overdue, Backlog}, more...)
 }
 
-// kinds is in the order in which problems are listed, except that critical problems come first.
+// kinds lists all kinds in the order of the problem list. Critical problems always come first.
 var kinds = []kind{
 	{name: Lost, describe: describeLost, critical: true, harmless: true, sums: true},
 	{name: Lock, describe: describeLock, critical: true, explains: waiting(Journal, Pool, JournalStalled, HandlerSlow)},

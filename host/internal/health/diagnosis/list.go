@@ -19,7 +19,7 @@ const maxProblems = 20
 type Report struct {
 	Replica  string // empty unless the journal is shared
 	Findings []Finding
-	Omitted  int // the findings that Encode had no room for
+	Omitted  int // the number of findings that Encode had no room for
 }
 
 // merged is a problem that one or more replicas have.

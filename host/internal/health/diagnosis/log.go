@@ -64,7 +64,7 @@ func (l *Log) Update(log *slog.Logger, result *Result) {
 }
 
 func (f *Finding) logKey() logKey {
-	if f.Kind == DeadLetters { // omit the place, which becomes empty once two subscriptions have dead letters
+	if f.Kind == DeadLetters { // ignore the subscription, which is empty once two of them have dead letters
 		return logKey{kind: f.Kind}
 	}
 	return logKey{f.Kind, f.place()}

@@ -15,8 +15,8 @@ type Burst struct {
 	since, latest time.Time
 }
 
-// Update takes the counter's value. It returns how much the counter has grown in the current burst,
-// and when that burst began. A burst ends once the counter has not changed for the duration quiet.
+// Update records the counter's value. It returns how much the counter has grown in the current burst, and
+// when that burst began. A burst ends once the counter has been unchanged for the given duration.
 func (b *Burst) Update(total uint64, quiet time.Duration) (increase int, since time.Time) {
 	now := time.Now()
 	if now.Sub(b.latest) >= quiet {

@@ -104,7 +104,7 @@ type check struct {
 type streak struct {
 	progress any
 	since    time.Time
-	samples  int // not counting the first
+	samples  int // the number of samples after the first
 }
 
 // With returns the history with a sample added, or h if that sample is already the latest. A place

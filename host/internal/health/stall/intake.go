@@ -11,7 +11,7 @@ import (
 
 const (
 	// minGrowth is how much a backlog must grow to prove that it has messages for this replica.
-	// With this many new messages, the broker would have sent some to this replica, however many compete.
+	// The broker would have sent this replica some of that many new messages, even with competing replicas.
 	minGrowth = 100
 	// minUncommitted is the lowest count of uncommitted messages at which any transport stops reading.
 	minUncommitted = 4096
@@ -42,7 +42,7 @@ type Intake struct {
 	// The remaining fields start over with each delivery, and each time the backlog shrinks.
 	progress uint64
 	lowest   uint64 // the backlog when these fields were last reset
-	quiet    int    // samples since the last delivery
+	quiet    int    // the number of samples since the last delivery
 }
 
 // Pause notes a sample in which the subscription could not take deliveries.
@@ -55,7 +55,7 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	in.note(r)
 	w = Wait{For: Broker, Progress: in.progress}
 	switch {
-	case r.Withheld != "": // no progress value, because redeliveries must not count as progress
+	case r.Withheld != "": // leave Progress unset, because redeliveries must not count as progress
 		w.Check, w.Reason, w.Err, w.Progress = "withheld", "new messages are held back", Reported(r.Withheld), nil
 	case r.Busy:
 		return w, false
