@@ -16,11 +16,11 @@ type brokerCase struct {
 	transport  string
 	addressKey string // the name of the setting for the broker's address
 	address    string
-	isQueue    bool // reading removes the backlog, and there are no groups
+	isQueue    bool // the broker removes messages as they are read, and has no consumer groups
 
-	consumed, published int // messages per sample
+	consumed, published int // how many messages a consume sample and a publish sample process
 
-	client                       string // the bare client's name
+	client                       string // the name of the broker's client library
 	clientConsume, clientPublish func(s *sample, address, topic string)
 }
 

@@ -47,7 +47,7 @@ func compare(b *testing.B, name string, n int, variants ...variant) {
 	runRounds(b, *rounds, name, n, variants)
 }
 
-// compareOnce is compare with one round, for long samples and for figures that vary little.
+// compareOnce is like compare, but runs one round. Use it for long samples and for figures that vary little.
 func compareOnce(b *testing.B, name string, n int, variants ...variant) {
 	runRounds(b, 1, name, n, variants)
 }
@@ -79,7 +79,7 @@ func newSample(b *testing.B, n int) *sample {
 
 func (s *sample) check(err error) {
 	if err != nil {
-		s.Helper() // too slow for the success path of a measured loop
+		s.Helper() // Helper is slow, so a measured loop calls it only on failure
 		s.Fatal(err)
 	}
 }

@@ -166,14 +166,15 @@ func (s *sample) reportDisk(path string) {
 	s.ReportMetric(float64(info.Size())/float64(s.n), "disk-B/msg")
 }
 
-// waitAndDrain measures the idle process pid, then restores the uplink and returns the rate of the drain.
+// waitAndDrain measures process pid while the uplink is down. It then restores the uplink, and returns the
+// rate at which the backlog is forwarded.
 func (s *sample) waitAndDrain(up *uplink, pid int) float64 {
 	s.reportIdle(withPlugins(pid))
 	up.link.Resume()
 	up.awaitConnection()
 	reconnected := time.Now()
 	rate := up.awaitRate()
-	s.ReportMetric(float64(max(up.first.Sub(reconnected), 0)), "first-ns") // negative if polling noticed the reconnect late
+	s.ReportMetric(float64(max(up.first.Sub(reconnected), 0)), "first-ns") // max, because polling can notice the reconnect after the first message
 	s.ReportMetric(rate, "msg/s")
 	s.ReportMetric(float64(up.duplicates.Load()), "duplicates")
 	s.reportMemory(pid)

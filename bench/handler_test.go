@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// BenchmarkHandlers measures the handlers of service files through longshore run.
+// BenchmarkHandlers measures the HTTP and exec handlers of a service file, using the command longshore run.
 func BenchmarkHandlers(b *testing.B) {
 	for _, workers := range []int{1, 16} {
 		compare(b, fmt.Sprintf("http-%d-workers", workers), 20_000,
@@ -47,7 +47,7 @@ func BenchmarkHandlers(b *testing.B) {
 		}})
 }
 
-// rateMeter omits CPU time, because the measured work runs in other processes.
+// rateMeter returns a meter that omits CPU time, because the measured work runs in other processes.
 func (s *sample) rateMeter() *meter {
 	m := s.meter(payloadSize)
 	m.pids = func() []int { return nil }

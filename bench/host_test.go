@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// synthetic returns a service on the synthetic transport's plugin.
+// synthetic returns a service whose plugin generates messages, so that it needs no broker.
 func (s *sample) synthetic(opts ...host.Option) *service {
 	return s.service(host.Plugin{Name: "bench", Path: programtest.Path(s, "./bench/longshore-transport-bench")}, nil, opts...)
 }
@@ -65,7 +65,8 @@ func BenchmarkHost(b *testing.B) {
 	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
 }
 
-// BenchmarkDriver compares the synthetic transport written on the SDK's interfaces with the one on package driver.
+// BenchmarkDriver compares two versions of the synthetic transport: one implements the SDK's interfaces
+// directly, and the other uses package driver.
 func BenchmarkDriver(b *testing.B) {
 	both := func(f func(*service)) []variant {
 		return []variant{

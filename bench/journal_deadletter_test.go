@@ -52,7 +52,7 @@ func BenchmarkDeadLetters(b *testing.B) {
 		},
 	}
 	for _, name := range []string{"sqlite", "postgres"} {
-		stores := make(map[int]letterJournal) // the rounds share the stores, which take long to fill
+		stores := make(map[int]letterJournal) // filling a journal is slow, so all rounds share these
 		with := func(variantName string, times int, measure func(*sample, letterJournal, int)) variant {
 			return variant{variantName, func(s *sample) {
 				n := times * s.n
@@ -89,7 +89,7 @@ func (s *sample) storeDeadLetters(j letterJournal, n int) {
 // benchMessageID returns a hash, as most message IDs are.
 func benchMessageID(i int) string { return core.Message{Payload: []byte(strconv.Itoa(i))}.ID() }
 
-// findDeadLetters lists and groups the letters of one message ID at a time.
+// findDeadLetters measures how long it takes to look up a dead letter and its group by message ID.
 func (s *sample) findDeadLetters(j letterJournal, n int) {
 	delays := make([]time.Duration, min(n, 200))
 	for i := range delays {
@@ -111,7 +111,7 @@ func searchOrders(ctx context.Context, j letterJournal) error {
 	return err
 }
 
-// erasePerson stores 100 letters of one person, and erases them.
+// erasePerson stores 100 dead letters that contain one email address, and erases them by that address.
 func erasePerson(ctx context.Context, j letterJournal) error {
 	const address = "alice@example.com"
 	letter := dlq.Letter{Endpoint: "bench", Subscription: "orders", Time: time.Now(), Error: "timeout after 1ms", Message: core.Message{Payload: []byte(address)}}

@@ -157,7 +157,7 @@ func backlog(s *sample, jitter time.Duration) {
 	}
 }
 
-// futureJournal makes entries due early without changing their order.
+// futureJournal claims entries as if the clock were ahead, so they become due early and in the same order.
 type futureJournal struct {
 	*journal.Journal
 	ahead time.Duration

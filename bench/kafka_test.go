@@ -30,7 +30,7 @@ func franzClient(s *sample, address string, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// franzConsume relies on automatic commits, which cover only the records of earlier polls.
+// franzConsume consumes with plain franz-go. Its automatic commits cover only the records of earlier polls.
 func franzConsume(s *sample, address, topic string) {
 	client := franzClient(s, address, kgo.ConsumerGroup(rand.Text()), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	m := s.meter(payloadSize)
@@ -42,7 +42,7 @@ func franzConsume(s *sample, address, topic string) {
 	m.report()
 }
 
-// franzPublish does not linger, which would only add waiting with so few messages in flight.
+// franzPublish publishes with plain franz-go. It disables linger, which only adds delay with so few messages in flight.
 func franzPublish(s *sample, address, topic string) {
 	client, m := franzClient(s, address, kgo.MaxBufferedRecords(inFlight), kgo.ProducerLinger(0)), s.meter(payloadSize)
 	confirmed := func(r *kgo.Record, err error) {

@@ -45,7 +45,7 @@ func (m *meter) add(payload []byte) {
 	if len(payload) != m.size {
 		m.s.abort(fmt.Errorf("got a payload of %d bytes, want %d", len(payload), m.size))
 	}
-	m.pids() // the first call is slow, so all workers wait for it before counting
+	m.pids() // the first call is slow, so make it before the timing starts
 	switch int(m.count.Add(1)) {
 	case m.warmUp():
 		m.start <- m.read()

@@ -52,7 +52,7 @@ func (s *sample) drainForMove(url string, n int, delay time.Duration, rules []ho
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	awaitStored := func(n int) (stored int) {
 		s.await("stored messages", func() bool {
-			time.Sleep(20 * time.Millisecond) // more queries would slow the drain
+			time.Sleep(20 * time.Millisecond) // polling more often would slow the drain
 			_, facts, err := record.Read(s.ctx)
 			s.check(err)
 			metrics.Read(live)

@@ -136,8 +136,8 @@ func (c mqttCase) libraryConsume(s *sample) {
 	m.report()
 }
 
-// libraryPublish needs a goroutine per message in flight, because Publish waits
-// for the broker.
+// libraryPublish publishes with plain autopaho. It needs a goroutine per message in flight, because
+// Publish waits for the broker.
 func (c mqttCase) libraryPublish(s *sample) {
 	client, m := c.library(s), s.meter(payloadSize)
 	var publishers sync.WaitGroup

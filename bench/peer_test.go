@@ -36,7 +36,7 @@ type peer struct {
 	Transport string
 	Settings  any
 	Name      string
-	Publish   int            // messages to publish; a peer with 0 consumes instead
+	Publish   int            // the number of messages to publish; if it is 0, the peer consumes instead
 	Options   map[string]any // the transport's publish options
 	Orders    bool           // publish the messages of package workload
 	Every     time.Duration  // the interval between workload messages; 0 is full speed
@@ -74,7 +74,7 @@ func (s *sample) startPeer(cmd *exec.Cmd) (resume func()) {
 	out, err := cmd.StdoutPipe()
 	s.check(err)
 	s.check(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Wait() }) // the end of s.ctx kills the process
+	s.Cleanup(func() { _ = cmd.Wait() }) // the process is killed when s.ctx is cancelled
 	if _, err := out.Read(make([]byte, 1)); err != nil {
 		s.check(context.Cause(s.ctx))
 		s.Fatalf("the peer exited early: %v", err)

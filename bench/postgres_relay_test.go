@@ -27,7 +27,7 @@ const relayRoundTrip = time.Millisecond
 
 // BenchmarkPostgresRelay measures how fast a backlog in the outbox is published to one destination.
 func BenchmarkPostgresRelay(b *testing.B) {
-	const serial, pipelined = 700, 30 // the message count, and its multiplier for the faster, pipelined variants
+	const serial, pipelined = 700, 30 // the pipelined variants are faster, so they send 30 times as many messages
 	pg := newPGServer(b)
 	for _, server := range []struct {
 		transport string

@@ -123,7 +123,7 @@ func (pg pgServer) river(s *sample, url string, args ...string) {
 	pipe, err := cmd.StdoutPipe()
 	s.check(err)
 	s.check(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Wait() }) // the end of s.ctx kills the process
+	s.Cleanup(func() { _ = cmd.Wait() }) // the process is killed when s.ctx is cancelled
 	var pids []int
 	if runtime.GOOS == "linux" {
 		pids = []int{cmd.Process.Pid}

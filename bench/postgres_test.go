@@ -78,7 +78,7 @@ func BenchmarkPostgres(b *testing.B) {
 	compare(b, "claim", 100_000, variant{"default", pg.claim(1)}, variant{"10x-backlog", pg.claim(10)})
 }
 
-// failOnce runs from the first attempt until every message has succeeded and left the journal.
+// failOnce fails each message once, and measures until every retry has succeeded and left the journal.
 func failOnce(s *sample, workers int, replicas ...*service) {
 	s.n -= s.n % len(replicas)
 	var succeeded atomic.Int64
@@ -112,7 +112,7 @@ func idleReplica(s *sample, url string, relay bool) {
 	var transactions acquireCounter
 	pool := s.countedPool(url, &transactions)
 	j := s.pgJournal(pool)
-	if relay { // a service polls its outbox only once it has held a message
+	if relay { // a service starts polling its outbox only after the outbox has contained a message
 		s.fillOutbox(pool, j, 1, "orders")
 	}
 	svc := s.synthetic(host.WithJournal(j))

@@ -90,7 +90,7 @@ func (l *loop) drain(n int) float64 {
 func (l *loop) publishOrders(n, maxBacklog int) {
 	hasRoom := func() bool { return l.published-int(l.handled.Load()) < maxBacklog }
 	l.check(publishAll(l.ctx, n, func(int) (*host.Pending, error) {
-		if !hasRoom() { // await is too slow to call for each message
+		if !hasRoom() { // check first, because s.await is too slow to call for every message
 			l.await("room in the backlog", hasRoom)
 		}
 		order, key := workload.Message(l.published)

@@ -65,7 +65,7 @@ func BenchmarkTutorial(b *testing.B) {
 func distantKafka(b *testing.B, roundTrip time.Duration) string {
 	proxy := listen(b)
 	address := proxy.Addr().String()
-	// Without Load, the JVM has no optimizing compiler, which would compete with these short samples.
+	// Config.Load stays off, which disables the JVM's optimizing compiler. It would take CPU from these short samples.
 	// Spare partitions keep watermill's pool busy although keys are spread unevenly.
 	config := kafkabroker.Config{Partitions: 2 * workload.Connections, Properties: []string{"advertised.listeners=PLAIN://" + address}}
 	daemon.Start(b, func(server *daemon.Server) error {

@@ -68,7 +68,7 @@ func (c pulsarCase) library(s *sample) pulsar.Client {
 	return client
 }
 
-// libraryConsume acks as the plugin does: in lists that the broker confirms.
+// libraryConsume consumes with the plain client. Like the plugin, it sends acks in batches that the broker confirms.
 func (c pulsarCase) libraryConsume(s *sample) {
 	consumer, err := c.library(s).Subscribe(pulsar.ConsumerOptions{
 		Topic: c.backlog, SubscriptionName: rand.Text(), Type: pulsar.Shared,
@@ -99,7 +99,7 @@ func (c pulsarCase) libraryConsume(s *sample) {
 	m.report()
 }
 
-// libraryPublish uses the host's in-flight limit and the plugin's batch limits.
+// libraryPublish publishes with the plain client, using the host's in-flight limit and the plugin's batch limits.
 func (c pulsarCase) libraryPublish(s *sample) {
 	producer, err := c.library(s).CreateProducer(pulsar.ProducerOptions{
 		Topic: rand.Text(), MaxPendingMessages: inFlight,

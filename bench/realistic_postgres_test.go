@@ -63,7 +63,7 @@ type postgresCase struct {
 // A library is one variant of a postgresCase.
 type library struct {
 	name string
-	// publish stores n messages. Calling resume publishes another `later` messages at a steady pace.
+	// publish stores n messages. Calling the returned function publishes `later` more at a steady pace.
 	publish func(s *sample, n, later int) (resume func())
 	consume func(s *sample) *consumerProgram
 }

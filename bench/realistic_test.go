@@ -105,8 +105,8 @@ type realisticCase struct {
 	budget      int64   // longshore's memory budget in bytes; 0 sets none
 	// journal returns the URL of an empty PostgreSQL database. If it is nil, longshore uses SQLite.
 	journal func(*sample) string
-	// filled holds topics by their number of messages, for samples to share. It is nil if reading
-	// removes the messages.
+	// filled maps a message count to a topic with that many messages, which samples share. It is nil if
+	// reading removes the messages.
 	filled map[int]string
 }
 
@@ -184,7 +184,7 @@ func (c realisticCase) paced(start starter) func(*sample) {
 		publisher := c.publisher(topic, s.n/5)
 		publisher.Later, publisher.Every = s.n-s.n/5, workload.Pace
 		resume := s.runPeer(publisher)
-		p.await(workload.Warm) // so that the time to join a group is not counted as waiting
+		p.await(workload.Warm) // wait, so that the time to join the consumer group is not counted as latency
 		resume()
 		p.reportWaits(c.keepOrder)
 	}
@@ -209,7 +209,7 @@ func onlySleep(s *sample) {
 // withoutBroker measures plain goroutines that decode and handle the messages from memory. Any work
 // between sleeps slows them down, because Go rounds an idle process's timers up to a millisecond.
 func withoutBroker(s *sample) {
-	queue := make(chan []byte, s.n) // a failed message goes to the back at once
+	queue := make(chan []byte, s.n) // a failed message is put at the back of this queue without a delay
 	for i := range s.n {
 		order, _ := workload.Message(i)
 		queue <- order

@@ -105,7 +105,7 @@ func (j *timerJournal) compareBacklogs(b *testing.B, name string) {
 	compare(b, name+"-burst", 50_000, j.with("default", 0, j.burst), j.with("backlog", manyTimers, j.burst))
 }
 
-// with returns a variant that runs measure on a journal with backlog scheduled messages, plus the template.
+// with returns a variant that calls measure on a journal that holds the template message and `backlog` copies of it.
 func (j *timerJournal) with(name string, backlog int, measure func(s *sample, location string, backlog int)) variant {
 	backlog = int(math.Ceil(float64(backlog) * *scale))
 	return variant{name, func(s *sample) {
@@ -171,7 +171,7 @@ func (j *timerJournal) burst(s *sample, location string, _ int) {
 	s.awaitNoCopies(opened)
 }
 
-// awaitNoCopies waits until the published messages have left the journal, or the next sample would resend them.
+// awaitNoCopies waits until the published messages have left the journal, so the next sample does not resend them.
 func (s *sample) awaitNoCopies(j host.BatchJournal) {
 	s.await("the published messages to leave the journal", func() bool {
 		stats, err := j.Stats(s.ctx)

@@ -22,7 +22,7 @@ import (
 const inFlight = 256
 
 var (
-	// payload is fixed, for cases without batch compression. nextPayload cycles through different payloads.
+	// payload is a constant, for cases that do not compress batches. nextPayload cycles through different payloads.
 	payload     = source.Payload(payloadSize, 0)
 	nextPayload = workload.Cycle(func(i int) []byte { return source.Payload(payloadSize, i) })
 )

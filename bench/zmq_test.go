@@ -78,7 +78,7 @@ func (n zmqNetwork) libraryPublish(s *sample) {
 	s.check(socket.Dial(pull.Bind))
 	msg := zmq4.NewMsgFrom([]byte("orders"), nil, payload)
 	for range s.n {
-		s.check(socket.SendMulti(msg)) // faster than Send, which writes each frame separately
+		s.check(socket.SendMulti(msg)) // SendMulti is faster than Send, which writes each frame separately
 		m.add(payload)
 	}
 	m.report()

@@ -44,7 +44,7 @@ func main() {
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
 			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)
 		go func() {
-			if h.WaitReady(context.Background()) == nil { // Run reports a failure
+			if h.WaitReady(context.Background()) == nil { // if startup fails, Run reports the error
 				orders.Ready()
 			}
 		}()

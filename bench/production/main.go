@@ -74,7 +74,7 @@ func (s *shop) setup(ctx context.Context, app *service.App) error {
 		})
 	}
 	go func() {
-		if s.host.WaitReady(ctx) == nil { // the service reports a failure
+		if s.host.WaitReady(ctx) == nil { // if startup fails, the service reports the error
 			s.driver.Run(os.Stdout, place)
 		}
 	}()

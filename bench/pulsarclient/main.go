@@ -47,7 +47,7 @@ func main() {
 	for range workload.Workers {
 		go work(consumer, orders)
 	}
-	select {} // until the benchmark ends the process
+	select {} // block until the benchmark kills the process
 }
 
 func work(consumer pulsar.Consumer, orders *workload.Handler) {

@@ -34,7 +34,7 @@ import (
 	"github.com/longshore-go/longshore/bench/workload"
 )
 
-// order matches source.Order.
+// order has the same fields as source.Order.
 type order struct {
 	ID       string  `json:"id"`
 	Customer int     `json:"customer"`
@@ -103,7 +103,7 @@ func (b *bench) client(work func(context.Context, *river.Job[order]) error) *riv
 	return must(river.NewClient(riverpgxv5.New(b.pool), &c))
 }
 
-// NextRetry implements river.ClientRetryPolicy. A delay under 5 s spares a job the wait for
+// NextRetry implements river.ClientRetryPolicy. With a delay under 5 s, a job does not have to wait for
 // River's scheduler.
 func (b *bench) NextRetry(*rivertype.JobRow) time.Time { return time.Now().Add(b.delay) }
 

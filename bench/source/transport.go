@@ -92,7 +92,7 @@ type subscription struct {
 	batch    []pluginapi.Delivery
 	results  []pluginapi.Result
 	next     int
-	pace     *time.Ticker // nil at full speed
+	pace     *time.Ticker // limits the delivery rate; nil means full speed
 }
 
 func newSubscription(o Options) *subscription {

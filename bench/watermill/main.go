@@ -29,7 +29,7 @@ const (
 
 var (
 	logger      = watermill.NopLogger{}
-	errorLogger = watermill.NewStdLogger(false, false) // for routers, which log failed handlers
+	errorLogger = watermill.NewStdLogger(false, false) // the routers use this logger to log failed handlers
 )
 
 var nextPayload = workload.Cycle(func(i int) []byte {
@@ -86,7 +86,7 @@ func main() {
 	m.print()
 }
 
-// runChannel keeps a window of messages in flight, because the channel sets no limit itself.
+// runChannel benchmarks watermill's Go channel. It limits the messages in flight, which the channel does not.
 func runChannel(m *meter, topic string) {
 	channel, inFlight := gochannel.NewGoChannel(gochannel.Config{}, logger), make(chan struct{}, window)
 	runRouter(channel, topic, func() {
@@ -110,7 +110,7 @@ func runRouter(s message.Subscriber, topic string, handle func()) {
 	<-router.Running()
 }
 
-// runPublishers uses many goroutines, because Publish waits for its confirmation.
+// runPublishers publishes from many goroutines, because each Publish waits for its confirmation.
 func runPublishers(m *meter, p message.Publisher, topic string) {
 	var started atomic.Int64
 	for range publishers {
@@ -142,7 +142,7 @@ func (m *meter) add() {
 	}
 }
 
-// print waits for the last message.
+// print waits for the last message, and prints the rate and the CPU time per message.
 func (m *meter) print() {
 	start, end, measured := <-m.readings, <-m.readings, float64(m.total-m.warmUp)
 	_, err := fmt.Fprintln(os.Stdout, measured/end.at.Sub(start.at).Seconds(), float64(end.cpu-start.cpu)/measured)

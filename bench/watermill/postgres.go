@@ -93,7 +93,7 @@ func (o *orders) onPostgres(t sqlTables) {
 	}, logger)
 	check(err)
 	handle := func(m *message.Message) error {
-		<-o.router.Running() // wait for all subscribers, or the first tables would be drained before the rest
+		<-o.router.Running() // wait for all subscribers, or some tables would be drained before others start
 		return decode(m, o.handler.HandleInTurn)
 	}
 	for table := range t.count {

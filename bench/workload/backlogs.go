@@ -10,13 +10,13 @@ type Backlogs struct {
 	Plugin    string         // the transport's program
 	Settings  map[string]any // endpoint settings
 	Options   map[string]any // options of each subscription
-	Topics    []string       // one for each subscription
+	Topics    []string       // one topic for each subscription
 	Journal   string
-	Budget    int64 // in bytes; 0 sets none
+	Budget    int64 // the memory budget in bytes; 0 means none
 
-	Messages     int           // in all topics together
+	Messages     int           // the total number of messages in all topics
 	Size         int           // payload size; a payload starts with its number as a big-endian uint64
 	Work         time.Duration // duration of a handler call
 	LocalRetries bool
-	RetryAfter   time.Duration // if set, every call fails with this delay
+	RetryAfter   time.Duration // if set, every handler call fails and asks for a retry after this delay
 }

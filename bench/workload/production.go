@@ -26,7 +26,7 @@ type PlaceFunc func(customer int, key string, payload []byte) error
 
 // Production drives a program that sends orders through its outbox to its own inbox.
 type Production struct {
-	seen      []atomic.Bool // indexed by order number
+	seen      []atomic.Bool // records which orders have shipped, indexed by order number
 	unshipped sync.WaitGroup
 }
 

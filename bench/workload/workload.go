@@ -39,13 +39,13 @@ type Handler struct {
 	out      io.Writer
 	n        int
 	failures float64
-	slots    chan struct{} // one for each worker
+	slots    chan struct{} // a semaphore with one slot for each worker
 
 	mu        sync.Mutex
 	states    []state // indexed by order number
 	customers [Keys]customer
 	succeeded int
-	overtakes int // orders that succeeded after a later one of their customer
+	overtakes int // the number of orders that succeeded after a later order of the same customer
 	waits     []time.Duration
 }
 
@@ -58,7 +58,7 @@ const (
 )
 
 type customer struct {
-	latest    int   // the highest number that has succeeded
+	latest    int   // the highest order number that has succeeded for this customer
 	recovered int64 // when the customer's latest retry succeeded, in Unix nanoseconds
 }
 
@@ -89,7 +89,7 @@ func (h *Handler) Handle(o *Order) error {
 	case float64(mix(uint64(o.Number))) < h.failures*math.MaxUint64:
 		*s = failed
 		return errBusy
-	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // not delayed by a retry of its key
+	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // record the wait only if no retry of the same key delayed the order
 		h.waits = append(h.waits, time.Duration(start-o.Sent))
 	}
 	if o.Number < c.latest {

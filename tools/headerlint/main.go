@@ -102,7 +102,7 @@ func header(node ast.Node) (statement ast.Stmt, conditions []ast.Node) {
 	return nil, nil
 }
 
-// belongsInHeader reports whether statement only produces what conditions test.
+// belongsInHeader reports whether statement does nothing but produce values that the conditions test.
 func belongsInHeader(statement ast.Stmt, conditions []ast.Node) bool {
 	assign, ok := statement.(*ast.AssignStmt)
 	if !ok {
