@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// Run this test with -update to generate the table.
+// Run this test with -update to regenerate the capability table in the manual.
 func TestCapabilityTableMatchesThePlugins(t *testing.T) {
 	t.Parallel()
 	const page = "../../docs/reference/capabilities.md"

@@ -60,7 +60,7 @@ func unitCommand(t *testing.T, text string) *exec.Cmd {
 	return cmd
 }
 
-// unitRestarts applies the rules of systemd.service(5) for Restart=on-failure.
+// unitRestarts reports whether systemd would restart the exited process under Restart=on-failure.
 func unitRestarts(t *testing.T, state *os.ProcessState) bool {
 	t.Helper()
 	if status := state.Sys().(syscall.WaitStatus); status.Signaled() {

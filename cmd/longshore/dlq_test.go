@@ -68,7 +68,7 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	}
 
 	cmd, errs := command(t, "run", file), new(logtest.Log)
-	_, err := cmd.StdinPipe() // keeps standard input open, so that the service keeps running
+	_, err := cmd.StdinPipe() // an open standard input keeps the service running
 	cmd.Stderr = errs
 	check(errors.Join(err, cmd.Start()))
 	errs.Await(t, "host is ready")

@@ -65,7 +65,7 @@ func TestExplainReflectsTheJournalWithoutOpeningIt(t *testing.T) {
 	expect(t, 0, out, "explain", file)
 }
 
-// onPostgres replaces the journal of a service file.
+// onPostgres returns the service file text with its journal replaced by the PostgreSQL database at url.
 func onPostgres(text, url string) string {
 	_, rest, _ := strings.Cut(text, "\n")
 	return fmt.Sprintf("journal: {postgres: %q, service: orders}\n%s", url, rest)
@@ -94,7 +94,7 @@ func TestJournalMigratePrintsSQLWithoutADatabase(t *testing.T) {
 
 func TestUnusablePostgresIsNamedWithoutThePassword(t *testing.T) {
 	t.Parallel()
-	port, release, err := freeport.Reserve() // nothing listens on it
+	port, release, err := freeport.Reserve() // no server listens on this port
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
 	text := "endpoints: {e: {transport: test, path: " + plugin + ", env: [LONGSHORE_TEST_*]}}\n" +
 		"subscriptions: [{from: e, name: a, exec: {command: [cat]}}]\n"
 	filetest.Write(t, service, text)
-	for _, mode := range []string{"environment", "refuses"} { // in both modes, the plugin asks for CLOUD_*
+	for _, mode := range []string{"environment", "refuses"} { // in both modes, the test plugin requests the CLOUD_* variables
 		cmd := command(t, "pub", service, "e", "a", "x", "--env", "CLOUD_R*", "--env", "TYPO_*", "--env", "KEY=hunter2")
 		cmd.Env = append(cmd.Environ(), control.EnvMode+"="+mode, control.EnvArg+"="+dump, "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")
 		r := finish(t, cmd)

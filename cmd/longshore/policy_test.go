@@ -44,7 +44,7 @@ subscriptions:
 	}{
 		"2":  {1, true},  // the endpoint's dead_letter overrides the file's drop
 		"3":  {1, true},  // the subscription's give_up overrides the endpoint's drop
-		"4":  {1, false}, // dropped, by the file's defaults
+		"4":  {1, false}, // the file's defaults drop the message
 		"65": {3, true},  // the endpoint's retry overrides the built-in drop
 		"70": {1, true},  // the built-in dead_letter
 		"69": {3, true},  // retried, because the service sets no snooze delay
@@ -169,7 +169,7 @@ subscriptions:
 	}
 }
 
-// The CLI rewrites the host's warnings by matching their text, so this test needs warnings from a real host.
+// The CLI rewrites the host's warnings by matching their text, so this test gets them from a real host.
 func TestStartupWarningsUseServiceFileNames(t *testing.T) {
 	file := service(t, `endpoints:
   in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, clean_start: false, session_expiry: 1h}}

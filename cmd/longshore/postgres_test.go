@@ -228,7 +228,7 @@ func TestScheduledMessagesAreImportedAndSkippedWhileLocked(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, 1, "Cancelled 3 scheduled messages.\nSkipped 1 scheduled message", "scheduled", "cancel", file, "--all", "--yes")
-	checkScheduled(t, url, "name:reminder") // the service is found although this message is all that it has left
+	checkScheduled(t, url, "name:reminder") // the CLI must find the service, although this message is its only data
 }
 
 func TestStoppedServiceIsFoundByItsScheduledMessages(t *testing.T) {

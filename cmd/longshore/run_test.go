@@ -279,7 +279,7 @@ func TestStartupErrors(t *testing.T) {
 	}
 }
 
-// The error for a subscription that is declared twice recommends this setup.
+// When a subscription is declared twice, the error recommends using two endpoints. This test checks that advice.
 func TestTwoEndpointsReadOneTopicInTwoGroups(t *testing.T) {
 	endpoints := fmt.Sprintf(`
 endpoints:

@@ -37,7 +37,7 @@ func start(t *testing.T, file string, args ...string) *runningService {
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // needed only if the test fails
+	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // the process is still running only if the test failed
 	s.log.Await(t, "host is ready")
 	return s
 }

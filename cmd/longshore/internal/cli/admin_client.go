@@ -32,7 +32,7 @@ const tokenFragment = "#token="
 // adminClient calls the admin server of a running service.
 type adminClient struct {
 	base  *url.URL
-	token string // may be empty
+	token string // the admin token; may be empty
 }
 
 // newAdminClient returns a client for a host:port or console link. A link's token overrides the environment.

@@ -30,7 +30,7 @@ import (
 var remedies = map[string]struct {
 	stage func(t *testing.T)
 	args  string
-	sent  int // messages published after the fix
+	sent  int // the number of messages that the service publishes after the fix
 }{
 	"retries park":     {stage: func(t *testing.T) { forwardOrders(t, 0, "orders", "large", "a", "b") }, args: "1", sent: 2},
 	"retries move":     {stage: func(t *testing.T) { forwardOrders(t, 0, "old", "a") }, args: "--subscription old --to orders", sent: 1},

@@ -25,8 +25,8 @@ import (
 // App is one invocation of longshore. Endpoints with stdio: true bypass In and Out and
 // use the process's own streams.
 type App struct {
-	Args    []string // without the program name
-	In      *os.File // for confirmations; may be nil
+	Args    []string // the command-line arguments, without the program name
+	In      *os.File // the input for confirmation prompts; may be nil
 	Out     io.Writer
 	Err     io.Writer
 	Style   term.Style // colors for Out
@@ -109,7 +109,8 @@ The other commands work with both. Name your service once, and leave it out late
 	addGroup(root, "Set up plugins and the journal:", a.pluginCommand(), a.journalCommand())
 	addGroup(root, "Write a transport:", a.newCommand(), a.conformCommand())
 	root.AddCommand(a.versionCommand(), conformHostCommand())
-	// Only the root's help ends with these tables. They follow the commands, which most readers want first.
+	// Only the root command's help lists the variables and exit statuses. They come last, because most readers
+	// want the commands.
 	root.SetHelpTemplate(root.HelpTemplate() + "{{if not .HasParent}}\n" + variablesHelp + "\n\n" + exitStatusHelp + "\n{{end}}")
 
 	a.allowDefaults(root)

@@ -16,7 +16,7 @@ import (
 )
 
 type progressPrinter struct {
-	to    io.Writer // nil disables output
+	to    io.Writer // where progress is printed; nil disables output
 	style term.Style
 	width int   // width of the case ID column
 	err   error // the first write error, which stops further output

@@ -46,7 +46,7 @@ const (
 	subscriptionName
 )
 
-// operands has the operand for each word that can follow [JOURNAL] or [ADDRESS] in a usage line.
+// operands maps each placeholder that can follow [JOURNAL] or [ADDRESS] in a usage line to its kind.
 var operands = map[string]operand{
 	"[ID...]": optionalIDs, "ID": requiredID, "ID...": requiredID, "{ID": requiredID, "REPLAY_ID": requiredID,
 	"{TERM": searchTerm, "FILE": inputFile, "SQLITE_FILE": inputFile, "SUBSCRIPTION": subscriptionName,
@@ -199,7 +199,7 @@ func (a *App) useDefaultJournal(cmd *cobra.Command) error {
 	}
 	a.note(fmt.Sprintf("Using the journal %s from %s.\n", escapeStatusText(journalName(c)), journalVariable))
 	if c.Postgres == "" {
-		return nil // a SQLite journal has only one service, and a service file contains the name
+		return nil // no service name is needed: SQLite holds one service, and a service file has the name
 	}
 	return a.useDefaultService(cmd)
 }

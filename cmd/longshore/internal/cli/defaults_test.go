@@ -138,7 +138,7 @@ func TestMistypedJournalLeavesTheDefaultAlone(t *testing.T) {
 }
 
 func TestDefaultsNeverShowAPassword(t *testing.T) {
-	// Nothing listens in this directory.
+	// No server listens on a socket in this directory, so every connection attempt fails.
 	sockets := t.TempDir()
 	for _, tt := range []struct{ journal, service, want string }{
 		{"postgres://app:hush@/shop?host=" + sockets, "", "/shop from LONGSHORE_JOURNAL"},

@@ -21,7 +21,7 @@ import (
 const (
 	replayPollInterval   = 100 * time.Millisecond
 	replayPrintInterval  = 2 * time.Second
-	replayRepeatInterval = time.Minute // if nothing has changed
+	replayRepeatInterval = time.Minute // the print interval while the progress is unchanged
 )
 
 // replayArgs holds the arguments of dlq replay.

@@ -29,7 +29,7 @@ func checkHTTPHandlers(ctx context.Context, report *doctor.Report, f *config.Fil
 		}
 		u, err := url.Parse(r.HTTP.URL)
 		if err != nil || u.Hostname() == "" {
-			continue // the configuration check has reported it
+			continue // the configuration check has already reported this problem
 		}
 		address := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
 		if checked[address] {

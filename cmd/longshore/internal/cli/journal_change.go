@@ -37,7 +37,7 @@ func addQueuedFlag(cmd *cobra.Command) {
 // change describes the messages that a command such as cancel or run-now acts on.
 type change struct {
 	journal.Filter
-	queued []string // the IDs that --queued adds, newest first
+	queued []string // the IDs of the messages in broker queues that --queued selects, newest first
 	noun   retries.Noun
 }
 

@@ -43,7 +43,7 @@ rename, run longshore retries move. End with longshore move dismiss.
 	return cmd
 }
 
-// withMoves is like withJournalStore, for the moves of the endpoint that --endpoint names.
+// withMoves is like withJournalStore, but passes run the broker moves of the endpoint that --endpoint names.
 func (a *App) withMoves(run func(*cobra.Command, *retries.Moves) error) func(*cobra.Command, []string) error {
 	return a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 		return usageIfInvalid(run(cmd, s.Moves(flagValue(cmd, "endpoint"))))

@@ -82,7 +82,7 @@ type deployment struct {
 	otherTransport bool
 }
 
-// asInFile is the deployment that shopFile describes.
+// asInFile is the deployment that matches the service file shopFile.
 var asInFile = deployment{endpoint: "in"}
 
 func startShop(t *testing.T, store storage.Config) *shop {

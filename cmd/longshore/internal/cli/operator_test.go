@@ -20,9 +20,9 @@ type operation struct {
 	command string
 	args    string // the arguments after the service file; see shop.longshore
 	want    string // a substring of the output
-	effect  places // new message locations, checked with the service running; other messages must not move
+	effect  places // the new location of each message that the command moves; the rest must stay where they are
 
-	before, after         func(*shop) // called while the service is running
+	before, after         func(*shop) // hooks that run before and after the command, while the service is running
 	onSQLite, whenStopped *refusal
 }
 
@@ -144,7 +144,7 @@ var operations = []operation{
 	},
 }
 
-// otherCommands lists the commands that operations does not cover, grouped by the reason.
+// otherCommands lists the commands that have no test case in the operations table, keyed by the reason.
 var otherCommands = map[string][]string{
 	"it is the service itself":         {"run", "demo"},
 	"it asks the service over HTTP":    {"status", "pause", "resume"},

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// runSteps fails if a command prints either token.
+// Both tokens contain "hush", and runSteps fails the test if a command prints that word.
 const (
 	fullToken     = "hush-full-0123456789"
 	readOnlyToken = "hush-read-0123456789"

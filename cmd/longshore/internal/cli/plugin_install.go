@@ -132,7 +132,7 @@ func sameContent(a, b string) bool {
 	return errA == nil && errB == nil && sumA == sumB
 }
 
-// pluginResolver returns a resolver that knows this program's directory, checkout and
+// pluginResolver returns a resolver configured with this program's directory, checkout and
 // version, so that it installs bundled transports of the same version.
 func pluginResolver() install.Resolver {
 	info, ok := debug.ReadBuildInfo()

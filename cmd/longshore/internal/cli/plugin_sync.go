@@ -69,8 +69,8 @@ Delete an entry from the lock file once no service uses it.`,
 	return cmd
 }
 
-// loadSyncTarget is like loadLockTarget, but the plugins need not be installed. Unless args names a service
-// file, the argument for "plugin lock" is unknown, so errors that suggest that command keep their placeholder.
+// loadSyncTarget is like loadLockTarget, but the plugins need not be installed. It sets lockTarget.arg only
+// if args names a service file. Otherwise errors that suggest "plugin lock" show a placeholder argument.
 func (a *App) loadSyncTarget(args []string, log *slog.Logger) (lockTarget, error) {
 	if len(args) == 0 {
 		return lockTarget{path: lockfile.Name}, nil

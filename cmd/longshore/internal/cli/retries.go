@@ -119,7 +119,7 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	})
 }
 
-// showCommand makes cmd show one message. For state, see retries.Store.Detail.
+// showCommand makes cmd show one message. If state is StateScheduled, it finds only scheduled messages.
 func (a *App) showCommand(state journal.State, cmd *cobra.Command) *cobra.Command {
 	var output, id string
 	cmd.Args = fileAndID(&id)

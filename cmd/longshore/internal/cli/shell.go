@@ -155,7 +155,7 @@ the service's subscription options. JSON lines have name, headers and payload.
 			defer release()
 			ready := func() { _, _ = fmt.Fprintf(a.Err, "Subscribed to %q.\n", args[len(args)-1]) }
 			err = client.Subscribe(ctx, f.count, ready, a.shellPrinter(&f).Print)
-			if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and head(1) are normal ways to stop
+			if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and a closed pipe, as with "| head", are not errors
 				return nil
 			}
 			return client.Explain(err)

@@ -27,7 +27,7 @@ type signalCatcher struct {
 func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context, s *signalCatcher, release func()) {
 	ctx, cancel := context.WithCancel(parent)
 	s = &signalCatcher{abort: make(chan struct{}), ch: make(chan os.Signal, 2), done: make(chan struct{})}
-	pipe := make(chan os.Signal, 1) // never read; registering it disables the default action
+	pipe := make(chan os.Signal, 1) // nothing reads this channel; registering it keeps SIGPIPE from killing the process
 	signal.Notify(pipe, syscall.SIGPIPE)
 	signal.Notify(s.ch, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // under nohup, keep ignoring SIGHUP

@@ -63,7 +63,7 @@ for a health check that restarts the service.
 			} else if client.token == "" {
 				path, query = "readyz", "verbose"
 			}
-			var s admin.Status // the probes return a subset of its fields
+			var s admin.Status // the health probes' responses decode into a subset of this type's fields
 			body, err := client.get(ctx, path, query, &s, func() bool { return s.State != "" })
 			if err != nil {
 				return fmt.Errorf("get the status of %s: %w", client.base.Host, err)

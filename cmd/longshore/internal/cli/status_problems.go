@@ -23,7 +23,7 @@ func (a *App) writeVerdict(text *strings.Builder, s admin.Status) {
 	switch n := len(s.Problems); n {
 	case 0:
 		fmt.Fprintln(text, style(verdict))
-		// An older service reports only reasons.
+		// Services from older releases report only Reasons, not Problems.
 		for _, reason := range s.Reasons {
 			fmt.Fprintf(text, "  %s\n", escapeStatusText(reason))
 		}

@@ -17,7 +17,7 @@ import (
 type buildVersion struct {
 	Version  string `json:"version"`
 	Commit   string `json:"commit,omitempty"`
-	Modified bool   `json:"modified,omitempty"` // the checkout had changes
+	Modified bool   `json:"modified,omitempty"` // the program was built with uncommitted changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 	Protocol uint   `json:"protocol"` // the plugin protocol version

@@ -53,8 +53,8 @@ const (
 
 // Command runs a program once per message. It is safe for concurrent use.
 type Command struct {
-	Path    string   // as returned by Find
-	Args    []string // without the program name
+	Path    string   // the program's file, as returned by Find
+	Args    []string // the arguments, without the program name
 	Timeout time.Duration
 	// ReturnOutput makes Run return the standard output instead of logging it.
 	ReturnOutput bool
@@ -66,7 +66,7 @@ type Command struct {
 type Input struct {
 	Endpoint, Subscription string
 	Message                core.Message
-	Type                   string // empty unless the subscription routes by type or reads CloudEvents
+	Type                   string // the message type; empty unless the subscription routes by type or reads CloudEvents
 	Attempt                uint64
 	Trace                  core.Headers // the traceparent, tracestate and baggage headers that are available
 }

@@ -157,7 +157,7 @@ func TestCommandWritesHeaders(t *testing.T) {
 	}
 }
 
-// 1 MiB in 3000 headers must not make the system refuse the command.
+// A message with 3000 headers that total 1 MiB must not make the environment too large to start the command.
 func TestManyHeaders(t *testing.T) {
 	c, _ := shell(t, `env | grep -c ^LONGSHORE_HEADER_`)
 	in := input("")

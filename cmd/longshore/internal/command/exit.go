@@ -17,7 +17,7 @@ import (
 type ExitError struct {
 	Command string
 	Status  int            // exit status, -1 after a signal
-	Signal  syscall.Signal // 0 if no signal killed it
+	Signal  syscall.Signal // the signal that killed the command, or 0
 	Timeout time.Duration  // the timeout that expired, or 0
 	Stderr  string         // the last line of its standard error
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// prelude defines the shell functions next, which reads a request, and reply, which
-// answers it with the process id.
+// prelude defines two shell functions: "next" reads a request, and "reply" answers it with the
+// process ID.
 const prelude = `next() { read -r line; }; reply() { echo "${line%%,*},\"payload\":$$}"; }; `
 
 func pool(t *testing.T, script string) *Pool {

@@ -36,7 +36,7 @@ type worker struct {
 	cmd       *exec.Cmd
 	terminate context.CancelFunc
 	exited    chan struct{}
-	waitErr   error // valid once exited is closed
+	waitErr   error // the result of cmd.Wait; valid once the channel exited is closed
 
 	stdin, stdout *os.File
 	childStdin    *os.File // the read end of stdin, kept open to count unread bytes

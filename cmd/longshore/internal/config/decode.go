@@ -40,7 +40,7 @@ type decoder struct {
 	incomplete bool // values were skipped, so fields cannot be checked against each other
 
 	lookalikes       []lookalike
-	inputUnavailable bool // see Error.Unavailable
+	inputUnavailable bool // a secret file or environment variable is missing or unusable
 
 	secrets      map[string]*yaml.Node // the secrets section, from name to file path; nil if the file has none
 	secretValues map[string]string

@@ -190,7 +190,7 @@ func (d *decoder) decodeAny(n *yaml.Node, path string) any {
 	case "!!bool":
 		return d.decodeBool(n, path, n.Value, field{})
 	case "!!int":
-		if octal.MatchString(n.Value) { // only a warning, because file modes are written in octal
+		if octal.MatchString(n.Value) { // warn instead of failing, because file modes are written in octal
 			d.warn(n, path, "remove the leading zero, or write 0o for octal", "YAML reads this number as octal")
 		}
 		var i int64

@@ -18,7 +18,7 @@ const (
 	OutcomeFailFast   = "fail_fast"
 )
 
-// eachDefaults calls each with the defaults sections that apply to s: the endpoint's
+// eachDefaults calls the callback for every defaults section that applies to s: the endpoint's
 // first, then the top-level one.
 func (f *File) eachDefaults(s *Subscription, each func(path string, d *Defaults)) {
 	if s.NoDefaults {
@@ -94,8 +94,8 @@ func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	return order
 }
 
-// IsKeyedByTopic reports whether by_topic applies to s. The first of the subscription, the endpoint's
-// defaults and the file's defaults that sets by_topic or by_key decides.
+// IsKeyedByTopic reports whether by_topic applies to s. It checks the subscription, then the endpoint's
+// defaults, then the file's defaults, and uses the first level that sets by_topic or by_key.
 func (f *File) IsKeyedByTopic(s *Subscription) bool {
 	nearest := &s.Policy
 	f.eachDefaults(s, func(_ string, d *Defaults) {

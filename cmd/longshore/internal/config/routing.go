@@ -28,7 +28,7 @@ type Routing struct {
 type Route struct {
 	Handler
 	Subscription *Subscription
-	Type         string // empty if the handler gets all messages
+	Type         string // the message type that the handler gets; empty for all messages
 }
 
 // Routes returns a route for each type, sorted by name. A subscription without types has one route.
@@ -45,7 +45,7 @@ func (s *Subscription) Routes() (routes []Route) {
 // Field returns the path of a handler's field, such as http.url, within the subscription.
 func (r Route) Field(name string) string { return strings.TrimPrefix(r.path("")+"."+name, ".") }
 
-// path returns the path of the mapping that holds the handler, given that of its subscription.
+// path returns the field path of the route's handler. subscription is the field path of its subscription.
 func (r Route) path(subscription string) string {
 	if r.Type == "" {
 		return subscription
@@ -88,7 +88,7 @@ func (c *checker) checkTypes(path string, s *Subscription) {
 		}
 	}
 	if s.Types == nil {
-		return // the decoder has reported it
+		return // the decoder has already reported the problem
 	}
 	for _, r := range s.Routes() {
 		c.checkHandler(path, r)

@@ -18,8 +18,8 @@ var (
 	credentialKey = regexp.MustCompile(`://.*@|(?i:password)\s*=`)
 )
 
-// withoutSplitValues returns the keys and values of a mapping, except for the keys that are
-// really parts of values. It reports the first of those, by position only.
+// withoutSplitValues returns the keys and values of a mapping, except for keys that are really the
+// rest of a value after a comma. It reports the first such key by position, without quoting it.
 func (d *decoder) withoutSplitValues(n *yaml.Node, path string) []*yaml.Node {
 	var kept []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {

@@ -47,7 +47,7 @@ func fieldsOf(t reflect.Type) []field {
 			required:    sf.Tag.Get("required") == "true",
 			alternative: sf.Tag.Get("unless"),
 			format:      sf.Tag.Get("format"),
-			env:         t.Field(sf.Index[0]).Tag.Get("env") == "true" || sf.Tag.Get("env") == "true", // inherited from an embedded struct
+			env:         t.Field(sf.Index[0]).Tag.Get("env") == "true" || sf.Tag.Get("env") == "true", // the env tag of an embedded struct applies to all its fields
 			doc:         sf.Tag.Get("doc"),
 			min:         sf.Tag.Get("min"),
 			max:         sf.Tag.Get("max"),

@@ -93,7 +93,7 @@ func (d *decoder) lookupVariable(n *yaml.Node, path, text string) string {
 // findSecrets indexes the secrets section in advance, because references to a secret
 // may come earlier in the file.
 func (d *decoder) findSecrets(root *yaml.Node) {
-	scratch := &decoder{positions: map[string]Position{}} // its problems are discarded; the main pass reports them
+	scratch := &decoder{positions: map[string]Position{}} // a throwaway decoder, because the main pass reports the problems
 	scratch.eachPair(root, "", "", func(_, section *yaml.Node, path string) {
 		if path == "secrets" {
 			d.secrets = map[string]*yaml.Node{}

@@ -61,9 +61,9 @@ type transport struct {
 	name, about  string
 	settings     any
 	options      []host.SubscriptionOption
-	localRetries bool   // it uses local retries
-	killAt       uint64 // the plugin is killed during this order's retry; 0 for none
-	restartAt    uint64 // the host restarts while this order's retry waits; 0 for none
+	localRetries bool   // the subscription uses the rule LocalRetries
+	killAt       uint64 // the number of the order during whose retry the plugin is killed; 0 for none
+	restartAt    uint64 // the number of the order whose retry waits through a host restart; 0 for none
 }
 
 // rules returns the given policy, plus LocalRetries if this transport uses them.
@@ -141,7 +141,7 @@ func (t transport) run(ctx context.Context, dir string, o Options) (_ totals, er
 	return sum, o.printf("  %s during order %d: the journal kept its retry\n", o.Style.Red("host restart"), t.restartAt)
 }
 
-// runRetriesNow does what longshore retries run-now --all does.
+// runRetriesNow makes all retries due, like the command "longshore retries run-now --all".
 func runRetriesNow(ctx context.Context, path string) error {
 	admin, err := journal.OpenAdmin(path)
 	if err != nil {

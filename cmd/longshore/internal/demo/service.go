@@ -33,7 +33,7 @@ type service struct {
 	plugin         pluginProcess
 
 	calls         atomic.Uint64
-	targetDelayed atomic.Bool // the handler has delayed order killAt or restartAt
+	targetDelayed atomic.Bool // set once the handler has delayed the order numbered killAt or restartAt
 }
 
 func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {

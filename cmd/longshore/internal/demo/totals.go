@@ -45,7 +45,7 @@ func (t totals) check() error {
 	return nil
 }
 
-// String formats the two sums that check verifies.
+// String formats the totals as two equations: one for the orders sent, and one for the handler calls.
 func (t totals) String() string {
 	return fmt.Sprintf("  %d sent = %d succeeded + %d dropped + %d dead-lettered\n", t.sent, t.acked, t.dropped, t.dead) +
 		fmt.Sprintf("  %d handler calls = %d first", t.calls, t.sent) + formatAddend(t.requeued, "requeued") +

@@ -19,7 +19,7 @@ type Plugin struct {
 	Name          string      `json:"name"`
 	Version       string      `json:"version"`
 	Restarts      bool        `json:"restarts"`    // the plugin can be restarted after a crash
-	WantsStdio    bool        `json:"wants_stdio"` // it needs the standard input and output of its host
+	WantsStdio    bool        `json:"wants_stdio"` // the plugin needs the standard input and output of its host
 	Requests      bool        `json:"requests"`
 	Seeks         bool        `json:"seeks"`
 	ListsQueues   bool        `json:"lists_queues,omitempty"`
@@ -28,7 +28,7 @@ type Plugin struct {
 	Sources       []Source    `json:"sources"`    // best-case subscription capabilities
 	Publishing    Destination `json:"publishing"` // best-case publishing capabilities
 	Schemas       Schemas     `json:"schemas"`
-	Env           []string    `json:"env,omitempty"` // environment variables that it asks for
+	Env           []string    `json:"env,omitempty"` // the environment variables that the plugin requests
 }
 
 // Schemas holds the JSON Schemas of a plugin's settings and options. A missing schema
@@ -56,10 +56,10 @@ type Source struct {
 	Rewinds    bool             `json:"rewinds,omitempty"` // a requeue rewinds the partition to that message
 
 	Overcounts    bool   `json:"overcounts,omitempty"`     // the count includes prefetched messages
-	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many
+	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many deliveries
 	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
 	OrdersKeys    bool   `json:"orders_keys,omitempty"`    // the broker keeps each key's order
-	Refunds       bool   `json:"refunds,omitempty"`        // an unstarted message can go back uncounted
+	Refunds       bool   `json:"refunds,omitempty"`        // an unhandled message can be requeued without counting an attempt
 }
 
 // Destination is a set of publishing capabilities.

@@ -13,8 +13,8 @@ type setting struct {
 	name        string // the full path, such as tls.ca_file or topics[].name
 	kind        string
 	required    bool
-	bounds      string // empty if unbounded
-	defaultText string // empty without a default
+	bounds      string // the minimum and maximum as text; empty if unbounded
+	defaultText string // the default value as text; empty if there is none
 	doc         string
 }
 

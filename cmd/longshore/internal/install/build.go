@@ -130,7 +130,7 @@ func explainMismatch(locked, built lockfile.Origin) string {
 type goBuild struct {
 	source   string // PACKAGE@VERSION
 	platform string
-	origin   lockfile.Origin // empty if the build cannot be reproduced
+	origin   lockfile.Origin // how to reproduce the build; empty if that is impossible
 }
 
 func readGoBuild(path string) goBuild {

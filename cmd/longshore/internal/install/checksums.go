@@ -18,7 +18,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// maxChecksumFile is the size of a checksum file with about ten thousand lines.
+// maxChecksumFile limits the size of a checksum file. It allows about ten thousand lines.
 const maxChecksumFile = 1 << 20
 
 // checksumLines matches the line formats of sha256sum: "SUM  NAME", "SUM *NAME", and the BSD format of --tag.
@@ -29,7 +29,7 @@ var checksumLines = []*regexp.Regexp{
 
 // listedFile is a line of a checksum file.
 type listedFile struct {
-	name string // relative to the checksum file's directory
+	name string // the file's path, relative to the checksum file's directory
 	sum  []byte
 }
 

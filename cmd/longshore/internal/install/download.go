@@ -19,7 +19,7 @@ const (
 	stallTimeout    = time.Minute
 	downloadName    = "download" // the file name of a download that is not an archive
 	progressStep    = 8 << 20
-	maxRedirects    = 10 // as in package http
+	maxRedirects    = 10 // the same limit as in net/http
 )
 
 // parseHTTPS parses an https URL. Its error does not quote the URL, which may contain a token.

@@ -26,7 +26,7 @@ type Source struct {
 }
 
 // A fetcher puts candidate executables, and nothing else, into an empty directory. It returns the origin of
-// a file or download. A Go build needs none, because the executable records its own.
+// a file or download. A Go build returns no origin, because the executable records how it was built.
 type fetcher func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error)
 
 // Resolver turns install arguments into sources.

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	stagingDir = ".staging" // inside the store, because a rename is atomic only within a file system
+	stagingDir = ".staging" // this directory is inside the store, because a rename is atomic only within a file system
 	sourcesDir = ".sources" // holds one file per plugin, which records where it was installed from
 	storeLock  = ".lock"
 )

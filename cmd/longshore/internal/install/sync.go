@@ -34,8 +34,8 @@ type Sync struct {
 	Lock     *lockfile.File
 	Client   *http.Client
 	Nearby   []string // files outside the plugin directories that may be locked builds
-	Mirror   string   // if set, a directory that replaces all origins
-	Checkout string   // see Resolver
+	Mirror   string   // if set, a directory to fetch all builds from, instead of their recorded origins
+	Checkout string   // the clone that this program was built in
 	Optional []string // the plugins that are left out with a warning if they cannot be fetched
 	Progress io.Writer
 }
@@ -122,7 +122,7 @@ func (s Sync) run(ctx context.Context, dir string, pathOf func(Build) string) ([
 	return slices.DeleteFunc(all, func(b Synced) bool { return stage.lacks(b.Build) }), nil
 }
 
-// unlessOptional returns the error of a plugin, or only warns of it if the plugin is optional.
+// unlessOptional returns a plugin's fetch error. If the plugin is optional, it prints a warning and returns nil.
 func (s Sync) unlessOptional(name string, err error) error {
 	if !slices.Contains(s.Optional, name) {
 		return err
@@ -131,7 +131,7 @@ func (s Sync) unlessOptional(name string, err error) error {
 	return nil
 }
 
-// lockedBuild validates an entry, because its name and checksum become a path.
+// lockedBuild converts a lock file entry to a Build. It validates the name and checksum, which become a path.
 func lockedBuild(name string, p lockfile.Plugin) (Build, error) {
 	b := Build{Name: name, Version: p.Version, Checksum: p.Checksums[lockfile.Platform]}
 	switch {
@@ -144,7 +144,7 @@ func lockedBuild(name string, p lockfile.Plugin) (Build, error) {
 	return b, nil
 }
 
-// fetchAll tries this machine's own files first, and then the mirror or the origins.
+// fetchAll stages the missing builds. It tries local files first, and then the mirror or the recorded origins.
 func (s Sync) fetchAll(ctx context.Context, stage *staging) error {
 	for _, b := range slices.Clone(stage.missing) {
 		paths := append([]string{process.LocateBuild(b.Name, b.Checksum)}, s.Nearby...)
@@ -161,7 +161,7 @@ func (s Sync) fetchAll(ctx context.Context, stage *staging) error {
 	}
 	var failures []error
 	for _, b := range slices.Clone(stage.missing) {
-		if !stage.lacks(b) || ctx.Err() != nil { // one archive can have several plugins
+		if !stage.lacks(b) || ctx.Err() != nil { // an archive fetched for an earlier plugin may have contained this one too
 			continue
 		}
 		if err := s.fetchFromOrigin(ctx, stage, b); err != nil {

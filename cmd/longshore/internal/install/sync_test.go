@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-// release serves one archive with the plugins a and b. Its Sync has a lock file that pins both.
+// release is a test server for one archive with the plugins a and b. The embedded Sync's lock file pins both.
 type release struct {
 	Sync
 	url, archive string

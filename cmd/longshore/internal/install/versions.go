@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	recordFile = "build.json" // beside each stored executable
+	recordFile = "build.json" // the name of the metadata file beside each stored executable
 	// shortDigits is how many digits of a checksum identify a build on the command line.
 	shortDigits = 12
 )
@@ -31,7 +31,7 @@ type Versions struct {
 type Build struct {
 	Name, Checksum, Path string
 	Version              string // empty if unknown
-	Current              bool   // services without a lock file use it too; set by Versions
+	Current              bool   // services without a lock file use this build; only the methods of Versions set it
 }
 
 // record describes a stored build. It is optional, because the checksum identifies the build.
@@ -57,7 +57,7 @@ func (b Build) Remove() error { return os.RemoveAll(filepath.Dir(b.Path)) }
 
 // All returns the stored builds, sorted by name.
 func (v Versions) All() (builds []Build) {
-	names, _ := os.ReadDir(filepath.Join(v.Dir, process.VersionsDir)) // ignore the error: a service could not read it either
+	names, _ := os.ReadDir(filepath.Join(v.Dir, process.VersionsDir)) // ignore the error, because a service could not use an unreadable directory either
 	for _, name := range names {
 		builds = append(builds, v.Of(name.Name())...)
 	}
@@ -82,7 +82,7 @@ func (v Versions) Of(name string) (builds []Build) {
 	return builds
 }
 
-// read returns an empty record if the build has none.
+// read returns the stored record of a build, or an empty record if there is none.
 func (v Versions) read(name, sum string) (r record) {
 	if path := process.VersionPath(v.Dir, name, sum); path != "" {
 		text, _ := os.ReadFile(filepath.Join(filepath.Dir(path), recordFile))

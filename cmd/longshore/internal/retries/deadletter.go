@@ -45,7 +45,7 @@ type Letter struct {
 type letterFacts struct {
 	Key      *letterfile.Bytes `json:"key,omitempty"`
 	HeldKey  *letterfile.Bytes `json:"held_key,omitempty"`
-	Held     int               `json:"held,omitempty"` // the messages that wait for HeldKey
+	Held     int               `json:"held,omitempty"` // the number of messages with the key HeldKey that wait behind this dead letter
 	SchemaID int32             `json:"schema_id,omitempty"`
 }
 
@@ -55,7 +55,7 @@ type Replays struct {
 	Running bool         `json:"service_running"`
 }
 
-// NewLetter converts l.
+// NewLetter converts a stored dead letter to the output of dlq show.
 func NewLetter(l journal.DeadLetter) Letter { return Letter{letterfile.New(l), newLetterFacts(l)} }
 
 func newLetterFacts(l journal.DeadLetter) (f letterFacts) {

@@ -125,7 +125,7 @@ func (f letterFacts) keyCell() string {
 	return ""
 }
 
-// cellIf returns a cell of an optional column.
+// cellIf formats text as a table cell, or returns "" if its optional column is hidden.
 func cellIf(shown bool, text string) string {
 	if !shown {
 		return ""

@@ -21,7 +21,7 @@ const shownKeys = 10
 type LocalTotal struct {
 	Endpoint     string `json:"endpoint"`
 	Subscription string `json:"subscription"`
-	Waiting      int    `json:"waiting"` // excludes held messages
+	Waiting      int    `json:"waiting"` // the number of waiting retries, not counting held messages
 	HeldKeys     int    `json:"held_keys"`
 	Held         int    `json:"held"`
 	Orphaned     bool   `json:"orphaned"`
@@ -102,7 +102,7 @@ func (t LocalTotal) text() string {
 	return text + "\n"
 }
 
-// heldKeysText formats the first keys as a table, and says how to release them.
+// heldKeysText formats the first few held keys as a table, and explains how to release them.
 func heldKeysText(keys []HeldKey, now time.Time) string {
 	if len(keys) == 0 {
 		return ""

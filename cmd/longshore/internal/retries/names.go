@@ -85,7 +85,7 @@ func (s *Store) CheckTargets(ctx context.Context, f journal.DeadLetterFilter, o 
 		return "", nil
 	}
 	var missing core.Destination
-	// The first filter reads only counters, and usually makes the search with f unnecessary.
+	// Try a broader filter first. It reads only counters, and usually makes the slower search with f unnecessary.
 	for _, f := range []journal.DeadLetterFilter{{Group: f.Group, Endpoint: f.Endpoint, Subscription: f.Subscription}, f} {
 		groups, err := s.DeadLetterGroups(ctx, f)
 		if err != nil || !slices.ContainsFunc(groups, func(g journal.DeadLetterGroup) bool {

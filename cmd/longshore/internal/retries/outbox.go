@@ -16,11 +16,11 @@ type OutboxTotal struct {
 	Service        string              `json:"service"`
 	Endpoint       string              `json:"endpoint"`
 	Waiting        int                 `json:"waiting"`
-	Orphaned       bool                `json:"orphaned"`        // the service lacks the endpoint, or is unknown
+	Orphaned       bool                `json:"orphaned"`        // the service is unknown, or no longer has this endpoint
 	UnknownService bool                `json:"unknown_service"` // the database has no other record of this service
 	Destinations   []OutboxDestination `json:"destinations"`    // only the few destinations with the oldest messages
 
-	placeholder string // see Store.Placeholder
+	placeholder string // replaces the journal argument in suggested commands
 }
 
 // OutboxDestination counts the unpublished outbox messages for one topic or queue.
@@ -28,7 +28,7 @@ type OutboxDestination struct {
 	Name      string `json:"name"`
 	Waiting   int    `json:"waiting"`
 	MessageID string `json:"message_id,omitempty"` // the message ID of the oldest message
-	ID        string `json:"id"`                   // the oldest message's ID for the retries commands
+	ID        string `json:"id"`                   // the ID by which the retries commands select the oldest message
 
 	preview string
 }

@@ -21,17 +21,17 @@ type Page struct {
 	Totals    []Total   `json:"totals"`               // counts for the whole journal, ignoring the filter
 
 	LocalTotals []LocalTotal `json:"local_totals"` // counts for the whole journal, ignoring the filter
-	HeldKeys    []HeldKey    `json:"held_keys"`    // sorted by number of held messages, largest first
+	HeldKeys    []HeldKey    `json:"held_keys"`    // the keys that hold the most messages come first
 
-	Outbox []OutboxTotal `json:"outbox,omitempty"` // ignores the filter
+	Outbox []OutboxTotal `json:"outbox,omitempty"` // counts for the whole outbox, ignoring the filter
 
 	Scheduled int `json:"scheduled,omitempty"` // counts the journal's scheduled messages, ignoring the filter
 
 	Failing []host.Problem `json:"failing,omitempty"` // the running service's failing handlers, ignoring the filter
 
-	Queued *search.Page `json:"queued,omitempty"` // the matches at the brokers; only on the first page
+	Queued *search.Page `json:"queued,omitempty"` // the matching messages in broker queues; set only on the first page
 
-	leftOut int // scheduled messages that match the filter, but are not listed as retries
+	leftOut int // the number of scheduled messages that match the filter but are not listed
 	noun    Noun
 }
 
@@ -63,7 +63,7 @@ type Summary struct {
 	ScheduleName string            `json:"schedule_name,omitempty"`
 	// Publishes are the messages that a local retry's handler published. Lists omit their content.
 	Publishes []Publish `json:"publishes,omitempty"`
-	// Awaits is the endpoint or topic that must accept publishes first. If it is set, Due does not apply.
+	// Awaits names the endpoint or topic whose outage the message is waiting out. If it is set, Due does not apply.
 	Awaits string `json:"awaits,omitempty"`
 
 	preview string
@@ -90,7 +90,7 @@ type Detail struct {
 // Change is the output of run-now, send-now and cancel.
 type Change struct {
 	Changed    int `json:"changed"`
-	Publishing int `json:"publishing"` // skipped because they are being published or handled, or are locked
+	Publishing int `json:"publishing"` // the number of messages skipped because they are being published or handled, or are locked
 }
 
 const kindDamaged = "damaged"

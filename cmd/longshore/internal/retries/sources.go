@@ -126,7 +126,7 @@ func (m *Moves) requireMove(s *sources.State) error {
 	return err
 }
 
-// vouch returns the subscriptions that count as drained only because of AssumeDrained.
+// vouch applies AssumeDrained to s, and returns the subscriptions that count as drained only because of it.
 func (m *Moves) vouch(s *sources.State) []string {
 	if !m.AssumeDrained {
 		return nil

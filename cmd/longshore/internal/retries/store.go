@@ -36,7 +36,7 @@ type Store struct {
 	// Placeholder replaces the journal argument in suggested commands. It is empty or starts with a space.
 	Placeholder string
 
-	file *config.File // nil without a service file
+	file *config.File // the service file, or nil if there is none
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is
 	// reported as orphaned.
@@ -165,7 +165,7 @@ func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result
 	return r, err
 }
 
-// count adds e to r, as a dry run of a change.
+// count adds entry e to the totals in r, as a real change would.
 func count(r *journal.Result, e *journal.Entry) {
 	if stored.InUse(e) {
 		r.Publishing++

@@ -25,7 +25,7 @@ import (
 // command returns a command that runs in dir.
 func command(t *testing.T, dir, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // allows for a cold build
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // long enough for a build with an empty cache
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir

@@ -114,7 +114,7 @@ func checkCheckout(dir string) *ArgumentError {
 	if err != nil {
 		return refuse("it has no readable go.mod")
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // a close error cannot affect data already read
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		if path, ok := strings.CutPrefix(lines.Text(), "module "); ok {
 			path = strings.TrimSpace(path)

@@ -147,7 +147,7 @@ func toYAMLNames(text string) string {
 func FormatFinding(f *config.File, fd host.Finding) string {
 	fd.Option = fieldForOption(fd.Option)
 	if fd.Option == "by_key" && isKeyedByTopic(f, fd) {
-		fd.Option = "by_topic" // both fields become the same rule
+		fd.Option = "by_topic" // by_topic and by_key produce the same host rule
 	}
 	if own := subscriptionPath(f, fd); own != "" && !f.Has(own+"."+fd.Option) && f.Has(own+"."+optionsPrefix+fd.Option) {
 		fd.Option = optionsPrefix + fd.Option // the transport reports options without this prefix

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// errorRule gives an outcome to a handler's failure, such as an exit status.
+// errorRule maps a handler's failure, such as an exit status, to an outcome.
 type errorRule struct {
 	failure  error
 	reaction host.Reaction

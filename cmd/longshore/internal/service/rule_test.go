@@ -98,7 +98,8 @@ func TestRetryHoldsOnlyItsOwnTopic(t *testing.T) {
 	})
 }
 
-// The test sees which key applies in the host's warning that a key has no effect with a single worker.
+// With a single worker, the host warns that the key setting has no effect. The test reads that warning
+// to learn which setting was chosen.
 func TestKeyComesFromTheNearestLevel(t *testing.T) {
 	for _, tt := range []struct{ top, own, want string }{
 		{"by_topic: true", "", "by_topic"},

@@ -37,7 +37,7 @@ var (
 // Brokers connects the journal's commands to a service's queues. It starts only plugins that the
 // service file names, and uses only addresses that the user has given.
 type Brokers struct {
-	File     *config.File // nil without a service file
+	File     *config.File // the service file, or nil if there is none
 	Database string       // the URL of a PostgreSQL journal, if there is one
 	Lookup   func(name string) (string, bool)
 

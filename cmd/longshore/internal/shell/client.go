@@ -39,13 +39,13 @@ const (
 type Client struct {
 	target   Target
 	endpoint config.Endpoint
-	options  any // nil if there are none
+	options  any // the subscription or publish options; nil if there are none
 	tools    *transportpb.Tools
 	log      *slog.Logger
-	startErr error // why the plugin could not describe itself
+	startErr error // the error from starting the plugin to read its description, if any
 
 	listsQueues bool
-	inProcess   pluginapi.Transport // in place of the endpoint's plugin
+	inProcess   pluginapi.Transport // if set, this transport runs in place of the endpoint's plugin
 }
 
 // New returns a client. It fails if using t could disturb a running service.
@@ -78,7 +78,7 @@ func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 		c.startErr = err
 		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
 	}
-	return described // err may concern settings that the command line has yet to supply
+	return described // ignore err, which may be about settings that the command line supplies later
 }
 
 // Sent counts confirmed publishes.
@@ -210,7 +210,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	hostlink.Of(h).SkipDestinationCheck() // a publish itself reports a missing destination
+	hostlink.Of(h).SkipDestinationCheck() // skip the check, because the publish will report a missing destination
 	ran := make(chan error, 1)
 	go func() {
 		ran <- h.Run(ctx)

@@ -38,14 +38,14 @@ const (
 
 // Target is the topic, key or queue that a client uses, with its endpoint and settings.
 type Target struct {
-	File     *config.File   // nil without a service file
+	File     *config.File   // the service file, or nil if there is none
 	Endpoint string         // an endpoint in File, or a transport name if File is nil
 	Name     string         // the topic, key or queue
 	Settings map[string]any // overrides for the endpoint's settings
 	Options  map[string]any // subscription options or publish options, depending on Mode
 	Env      []string       // variables to pass to the plugin, in addition to the endpoint's
 	Mode     Mode
-	Timeout  time.Duration // for connecting, and for each publish or request
+	Timeout  time.Duration // the timeout for connecting, and for each publish or request
 }
 
 var errWouldConsume = errors.New("add --consume to read anyway")

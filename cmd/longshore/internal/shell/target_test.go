@@ -105,7 +105,7 @@ func TestSubTakesNoMessagesFromAGroupUnlessAsked(t *testing.T) {
 	for _, tt := range []struct {
 		transport, name string
 		mode            Mode
-		options, want   values // want is nil if the command must be refused
+		options, want   values // the user's options and the resulting ones; want is nil if the command must fail
 	}{
 		{"kafka", "orders", Watch, nil, temporary},
 		{"kafka", "orders", Watch, group, group},

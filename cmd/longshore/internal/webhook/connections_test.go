@@ -142,7 +142,7 @@ func TestPingsReplaceASilentHTTP2Connection(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newClient(t, Config{URL: server.URL, TLS: files, Timeout: 3 * minPing})
-	c.config.Timeout = time.Minute // the ping interval stays short, but a slow machine cannot time out
+	c.config.Timeout = time.Minute // raise only the request timeout, for slow machines; the ping interval stays short
 	for range 3 {
 		if got, err := c.Post(t.Context(), withHeaders()); err != nil || string(got.Payload) != "HTTP/2.0" {
 			t.Fatalf("got %q, %v", got.Payload, err)

@@ -31,7 +31,7 @@ const (
 const (
 	maxHeaders     = 64
 	maxHeaderBytes = 6 << 10
-	maxTotalBytes  = 7 << 10 // also counts typeHeader, the trace context and queryHeader
+	maxTotalBytes  = 7 << 10 // this limit includes typeHeader, the trace context and queryHeader
 )
 
 // requestHeaders returns a request's headers. The configured ones take precedence.

@@ -35,12 +35,12 @@ func (s Status) Matches(code int) bool {
 // StatusError is an unsuccessful response.
 type StatusError struct {
 	Code       int
-	RetryAfter time.Duration // 0 if the server asked for no delay
+	RetryAfter time.Duration // the delay from the Retry-After header, or 0
 	Reason     string        // the start of the body, escaped
 }
 
 func newStatusError(resp *http.Response) *StatusError {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxDrainBytes)) // the body is optional detail
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxDrainBytes)) // ignore a read error, because the body only adds detail to the error
 	return &StatusError{
 		Code:       resp.StatusCode,
 		RetryAfter: retryAfter(resp.Header),

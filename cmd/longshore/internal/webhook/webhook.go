@@ -52,7 +52,7 @@ type Config struct {
 // Input is the message and metadata sent in a request.
 type Input struct {
 	core.Message
-	Type    string // empty unless the subscription routes by type or reads CloudEvents
+	Type    string // the message type; empty unless the subscription routes by type or reads CloudEvents
 	IsEvent bool   // the message is a CloudEvent, with its attributes in ce- headers
 	Attempt uint64
 	Trace   core.Headers // the traceparent, tracestate and baggage headers that are available
@@ -63,7 +63,7 @@ type Client struct {
 	config   Config
 	template *http.Request
 	conns    *reloader[*connections]
-	token    *reloader[string] // nil without a token file
+	token    *reloader[string] // the content of the token file; nil if there is no such file
 }
 
 // New returns a client. Its errors, like those of Post, omit the URL's credentials,
