@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// recorder runs record with test brokers in place of the pipe and the file.
+// recorder starts the example's record service, with test brokers in place of the pipe and the file.
 func recorder(t *testing.T) (lines, audit *hosttest.Broker, s *hosttest.Service) {
 	t.Helper()
 	lines, audit = hosttest.NewBroker(), hosttest.NewBroker()
@@ -59,7 +59,7 @@ func TestActionIsNotPrintedWhileTheLogIsUnavailable(t *testing.T) {
 	})
 }
 
-// reader runs read to completion on a test broker, which stores the group's position.
+// reader runs the example's read service until it ends. The test broker stores the group's position.
 func reader(t *testing.T, audit *hosttest.Broker, out io.Writer) {
 	t.Helper()
 	h := host.New(audit.Replace(), hosttest.Logger(t))

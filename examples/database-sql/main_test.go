@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		runChild()
 	}
 	defer server.Close()
-	m.Run() // without a leak check, because GORM's statement cache never ends its goroutine
+	m.Run() // skip the leak check, because GORM's statement cache never ends its goroutine
 }
 
 func check(t *testing.T, err error) {
@@ -81,7 +81,7 @@ func (u *usages) setup(ctx context.Context, app *service.App) error {
 	if u.prepared, err = queries.Prepare(ctx, db); err != nil {
 		return err
 	}
-	return u.preparing.Create(&Entry{Account: "outside"}).Error // caches the handlers' statement
+	return u.preparing.Create(&Entry{Account: "outside"}).Error // makes GORM prepare and cache the statement that the handlers use
 }
 
 func (u *usages) handlers() map[string]host.Handler[Transfer] {

@@ -26,7 +26,7 @@ func TestConformance(t *testing.T) {
 	plugintest.Run(t, subject(t, plugintest.Build(t, "redis", ".")), opts...)
 }
 
-// subject starts a server for the plugin at path.
+// subject starts a Redis server, and returns the conformance suite's configuration for the plugin at path.
 func subject(t *testing.T, path string) plugintest.Subject {
 	port := freePort(t) // the suite's proxy needs TCP
 	address := "127.0.0.1:" + port
@@ -51,7 +51,7 @@ func subject(t *testing.T, path string) plugintest.Subject {
 			return s.client.ConfigSet(ctx, "maxmemory", "0").Err()
 		},
 		Restart: s.restart,
-		Late:    1500 * time.Millisecond, // shorter than hold, so that an expired hold is not mistaken for a requeue
+		Late:    1500 * time.Millisecond, // shorter than the "hold" setting, so an ack timeout is not mistaken for a requeue
 	}
 }
 

@@ -27,13 +27,13 @@ type consumer struct {
 	stream, group, name string
 	hold                time.Duration
 
-	waiter   *redis.Client // waits for new entries
+	waiter   *redis.Client // a separate connection for blocking reads of new entries
 	waiterID atomic.Int64  // the server's ID for the waiter's connection
-	woken    chan struct{} // signaled when a scan is due earlier
+	woken    chan struct{} // interrupts a blocking read when a requeue makes the next scan due earlier
 	nextPoll time.Time
 
 	mu  sync.Mutex
-	due []time.Time // when requeued entries are due, in order
+	due []time.Time // the due times of this consumer's requeued entries, sorted
 }
 
 // Read creates the stream and group if they do not exist, and consumes from them.
@@ -80,7 +80,7 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	if err != nil {
 		return err
 	}
-	if scan && !t.full { // after a full batch, more entries may be due
+	if scan && !t.full { // after a full batch, more entries may be due, so keep scanning
 		c.nextPoll = now.Add(poll)
 	}
 	for _, id := range t.deleted {

@@ -18,7 +18,7 @@ const (
 	headerPrefix = "h:"
 )
 
-// firstTime predates Redis Streams. Smaller ids are not timestamps.
+// firstTime is a time before Redis Streams existed. Smaller ids cannot be timestamps.
 const firstTime = 1483228800000 // 2017, in ms
 
 // fieldsOf returns m as the fields of XADD.

@@ -40,7 +40,7 @@ func (s *session) classify(err error) error {
 		f.Code = core.FaultNotFound
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		f.Code = core.FaultDenied
-	case "SHARED": // from queue.lua
+	case "SHARED": // queue.lua returns this error for a stream with several groups
 		f.Code, f.Transient = core.FaultUnsupported, false
 	case "WRONGTYPE":
 		f.Code, f.Transient = core.FaultConflict, false

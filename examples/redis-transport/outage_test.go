@@ -20,7 +20,7 @@ import (
 
 func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 	const user = `, "username": "app", "password": "old"`
-	primary, err := net.Listen("tcp", "127.0.0.1:0") // never answers its replica
+	primary, err := net.Listen("tcp", "127.0.0.1:0") // a fake primary that never answers its replica
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 			var state atomic.Pointer[pluginapi.LinkState]
 			conn.(pluginapi.LinkReporter).ReportLink(func(now pluginapi.LinkState) { state.Store(&now) })
 			r := s.subscribe(conn, "s", "{}")
-			var problem atomic.Pointer[error] // a refused read is reported on the subscription, not on the link
+			var problem atomic.Pointer[error] // the error of a refused read, as reported by the subscription
 			r.Subscription.(pluginapi.ProblemReporter).ReportProblem(func(err error) { problem.Store(&err) })
 			receiveUntil := func(what string, done func() bool) {
 				s.until(what, func() bool {

@@ -89,7 +89,7 @@ var plantedBugs = []plantedBug{
 	},
 }
 
-// apply returns the path of the changed file.
+// apply writes a copy of the source file with the bug in it, and returns the copy's path.
 func (b plantedBug) apply(t *testing.T) string {
 	source, err := os.ReadFile(b.file)
 	if err != nil || strings.Count(string(source), b.right) != 1 {
@@ -118,11 +118,11 @@ func writeTemp(t *testing.T, content []byte) string {
 	return path
 }
 
-// The whole suite runs for each bug, to also detect a bug that makes another case hang.
+// Each bug runs against the whole suite, so that the test also notices if the bug makes another case hang.
 func TestPlantedBugsFailTheSuite(t *testing.T) {
 	if path := os.Getenv(pluginVariable); path != "" {
 		s := subject(t, path)
-		s.Wait = 10 * time.Second // a loss shows only as a timeout
+		s.Wait = 10 * time.Second // the suite detects a lost message only by timing out
 		plugintest.Run(t, s)
 		return
 	}

@@ -14,7 +14,7 @@ import (
 
 // This file implements pluginapi.QueueChanger, so that find, retries and erase reach the streams.
 
-// queuedStates maps the states that queue.lua returns, except "acked".
+// queuedStates converts the state names that queue.lua returns, except "acked".
 var queuedStates = map[string]pluginapi.QueuedState{
 	"ready": pluginapi.QueuedReady, "retrying": pluginapi.QueuedRetrying, "leased": pluginapi.QueuedLeased,
 }
@@ -45,7 +45,7 @@ func (s *session) Queues(ctx context.Context) (queues []pluginapi.Queue, _ error
 	return queues, s.classify(streams.Err())
 }
 
-// ListQueued leaves the query's filters to the SDK.
+// ListQueued returns a page of entries. It ignores the query's filters, which the SDK applies.
 func (s *session) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (page pluginapi.QueuePage, _ error) {
 	before := "+"
 	if q.Before != "" {

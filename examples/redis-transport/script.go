@@ -41,7 +41,7 @@ type entry struct {
 	fields []string
 }
 
-// taken is what take.lua returns.
+// taken is the parsed result of take.lua.
 type taken struct {
 	entries []entry
 	deleted []string // ids of pending entries that are not in the stream any more

@@ -29,7 +29,7 @@ type server struct {
 	dir    string
 	args   []string
 	cmd    *exec.Cmd
-	client *redis.Client // an independent client
+	client *redis.Client // the test's own connection, separate from the plugin's
 }
 
 // startServer starts a server; args are added to its configuration.
@@ -133,7 +133,7 @@ type reader struct {
 	server  *server
 	stream  string
 	t       *testing.T
-	held    []pluginapi.Delivery // received, but not yet returned by next
+	held    []pluginapi.Delivery // deliveries that were received, but not yet returned by the method next
 	void    []pluginapi.Void
 	reports []pluginapi.Report
 }

@@ -67,7 +67,7 @@ var transport = driver.Driver[settings]{
 	Dial:                dial,
 }
 
-// checkSettings does not look the host up, because it must not do I/O.
+// checkSettings checks the form of the address. It does not resolve the host, because it must not do I/O.
 func checkSettings(s *settings) error {
 	path, unix := strings.CutPrefix(s.Address, "unix:")
 	if _, port, _ := net.SplitHostPort(s.Address); unix && path != "" || !unix && port != "" {

@@ -33,8 +33,8 @@ func (c *consumer) newWaiter() *redis.Client {
 	return redis.NewClient(o)
 }
 
-// await blocks until a new entry, limit, cancellation or a wake-up. It unblocks the
-// read and consumes the reply. Closing the connection instead could hide an in-flight
+// await blocks until an entry arrives, the time limit passes, ctx ends or the consumer is woken. It then
+// unblocks the read and consumes the reply. Closing the connection instead could hide an in-flight
 // entry until its hold expires.
 func (c *consumer) await(ctx context.Context, limit time.Time) ([]entry, error) {
 	wait := time.Until(limit)

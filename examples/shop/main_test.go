@@ -45,11 +45,11 @@ func TestCommittedEventIsPublished(t *testing.T) {
 
 func TestOrderIsOverdueAfterThirtyMinutes(t *testing.T) {
 	t.Setenv("SHOP_PAYMENT_TIMEOUT", "")
-	t.Setenv("KAFKA_BROKERS", "") // on Kafka, the header would be ce_type
+	t.Setenv("KAFKA_BROKERS", "") // do not use Kafka, where the type header is named ce_type
 	synctest.Test(t, func(t *testing.T) {
 		s, broker := new(shop), hosttest.NewBroker()
 		api := s.service()
-		api.Register = func(h *host.Host) { // without the handlers, which need SQL
+		api.Register = func(h *host.Host) { // register only the publisher, because the handlers need a database
 			s.orders = host.To[any](h, connect(h).To("orders"))
 		}
 		running := hosttest.StartService(t, api, broker)

@@ -130,7 +130,7 @@ func TestUnpaidOrderIsCancelledAndItsStockReturns(t *testing.T) {
 	running := hosttest.StartService(t, s.service(), broker, host.WithJournal(s.journal))
 
 	post(t, s, "/orders", `{"item": "rope", "quantity": 2}`, http.StatusOK)
-	broker.WaitVerdicts(t, "orders", 3) // placed, overdue and cancelled
+	broker.WaitVerdicts(t, "orders", 3) // one each for the placed, overdue and cancelled events
 	running.Wait()
 
 	post(t, s, "/payments", `{"order": 1, "address": "Pier 4"}`, http.StatusConflict)
