@@ -11,14 +11,14 @@ import "time"
 
 // Rules are the settings of a subscription that Decide reads.
 type Rules struct {
-	MaxAttempts    uint32        // 0 for no limit
-	MaxElapsed     time.Duration // since the first failure; 0 for no limit
+	MaxAttempts    uint32        // the attempt limit; 0 means none
+	MaxElapsed     time.Duration // the time limit since the first failure; 0 means none
 	DeadLetter     bool          // there is a destination for dead letters
 	MaxSnoozes     int
 	MaxSnoozeTime  time.Duration
 	PublishTimeout time.Duration
 	Journal        bool // a journal keeps local retries
-	LocalRetries   bool // the host counts attempts and decides when to give up, not the source
+	LocalRetries   bool // the host, not the source, counts attempts and decides when to give up
 	RetriesInPlace bool // a message stays unacked between its attempts
 }
 
@@ -37,7 +37,7 @@ type Source struct {
 	Origin        Origin
 	Redelivers    bool          // the source redelivers a message that gets no verdict
 	DropsOverflow bool          // the source discards new messages if the host is slow to read them
-	AckTimeout    time.Duration // 0 if there is none, or if the host extends it
+	AckTimeout    time.Duration // the time until an unacked message is redelivered; 0 if there is none, or the host extends it
 	MaxDeliveries uint32        // the source discards a message after this many deliveries; 0 for no limit
 	CountsReturn  bool          // this delivery counts toward MaxDeliveries even if it is returned unhandled
 	OwnAddress    bool          // a message can be published to this subscription alone
@@ -59,10 +59,10 @@ const (
 // Case describes one failure.
 type Case struct {
 	Blame      Blame
-	Attempt    uint64        // from 1; 0 if unknown
-	Elapsed    time.Duration // since the message first failed
-	Age        time.Duration // since this delivery arrived
-	Deliveries uint32        // the source's own count
+	Attempt    uint64        // the attempt number, starting at 1; 0 if unknown
+	Elapsed    time.Duration // the time since the message first failed
+	Age        time.Duration // the time since this delivery arrived
+	Deliveries uint32        // the delivery count that the source reports
 
 	Delay      time.Duration // the snooze that the handler requested, with BlameNobody
 	Snoozes    int
@@ -71,8 +71,8 @@ type Case struct {
 	Outage   time.Duration // how long the outage has lasted, if that is known
 	Refused  time.Duration // with BlameDestination: how long the destination has been refusing messages
 	Handled  bool          // the handler has succeeded, so only its publishes are left
-	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
-	Renewing bool          // the waiting publish is the message's own republish, for WaitInQueue
+	Leaving  bool          // the host must give up the delivery now, as at shutdown
+	Renewing bool          // the blocked publish is the republish that WaitInQueue asked for
 	Probe    bool          // the delivery tests an open circuit breaker, and stays unacked if it fails
 }
 
@@ -110,7 +110,7 @@ const (
 type Fate struct {
 	Action Action
 	Reason Reason        // set if Action is GiveUp
-	Delay  time.Duration // until the next try, if the message waits
+	Delay  time.Duration // the time until the next try, if the message waits
 	// Refuge is the action to take once the outage has lasted for Patience, such as WaitInJournal. It is
 	// None if the message stays unacked however long the outage lasts.
 	Refuge   Action

@@ -106,7 +106,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tt.c.Attempt = 3 // the last attempt, so that counting it would give the message up
+			tt.c.Attempt = 3 // use the last attempt, so that a counted failure would reach the attempt limit
 			if got := Decide(&tt.rules, &tt.source, &tt.c); got.Action != tt.want {
 				t.Errorf("got %+v, want the action %d", got, tt.want)
 			}

@@ -26,7 +26,7 @@ func wait(r *Rules, s *Source, c *Case) Fate {
 		return Fate{}
 	case c.Leaving && s.Redelivers && needsRescue(r, s, c):
 		return Fate{Action: WaitInJournal}
-	case c.Leaving && s.Redelivers: // the delivery leaves at once, so the snooze limits do not apply
+	case c.Leaving && s.Redelivers: // the message goes back to the source at once, so the snooze limits do not apply
 		return Fate{Action: WaitAtSource}
 	case c.Blame == BlameNobody:
 		return snooze(r, s, c, max(c.Delay, 0))
@@ -47,22 +47,22 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 // the journal or its queue instead.
 func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	waited := c.Outage
-	if !c.Handled { // the delivery has been snoozed since the outage began, or since it arrived
+	if !c.Handled { // the message has been waiting since the outage began or since it arrived, whichever is earlier
 		waited = max(waited, c.Age)
 	}
 	f := Fate{Action: WaitUnacked, Delay: outageDelay(waited), Refuge: refuge(r, s, c)}
 	switch {
 	case c.Leaving:
 		return Fate{Action: f.Refuge, Delay: f.Delay}
-	case f.Refuge == None && s.DropsOverflow && !r.Journal: // an endless wait would drop new messages
+	case f.Refuge == None && s.DropsOverflow && !r.Journal: // waiting indefinitely would make the source drop new messages
 		if c.Handled {
 			return Fate{}
 		}
 		return snooze(r, s, c, f.Delay)
 	case f.Refuge == None:
 		return f
-	case s.Origin == FromJournal: // use the refuge at once: a claimed entry blocks others and cannot be cancelled
-	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // use the refuge at once: there is no publish in flight to wait for
+	case s.Origin == FromJournal: // return it to the journal at once: a claimed entry blocks others and cannot be cancelled
+	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // take the f.Refuge action at once, because there is no publish in flight to wait for
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)
 	case s.AckTimeout > 0: // leave most of the ack timeout for the prefetched messages, which are aging too

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Destination is what a host knows about a place that it publishes to.
+// Destination describes a topic or queue that a host publishes to.
 type Destination struct {
 	Transport string
 	Declared  bool // the destination was declared at startup, so its name does not come from a message

@@ -42,10 +42,10 @@ type Host interface {
 // Checked is what a host has learned from its plugins without connecting them.
 type Checked struct {
 	View    probe.View
-	Brokers []queue.Broker // nil unless the configuration is valid
+	Brokers []queue.Broker // the endpoints' brokers; nil unless the configuration is valid
 }
 
-// Parts are what package hosttest may see of a host.
+// Parts are the internals of a host that package hosttest may use.
 type Parts struct {
 	InProcess     []pluginapi.Transport
 	ReadScheduled ScheduleReader // nil unless the journal supports WithScheduleName

@@ -19,11 +19,11 @@ const (
 	sourceCheck      = "source"
 )
 
-// destinations are an endpoint's sources and fixed destinations, and what its plugin has found out
-// about them.
+// destinations holds an endpoint's sources and fixed destinations, and the results of looking them up
+// at the broker.
 type destinations struct {
 	fixed   []probe.Fixed
-	results []probe.Result // nil if the plugin was not asked
+	results []probe.Result // the lookup results; nil if the plugin was not asked
 	unread  []string       // undeclared topics that have messages but no consumer group
 
 	connected probe.Endpoint // the endpoint as it was during the latest connection check

@@ -104,7 +104,7 @@ func (f sourceFinder) FindSource(ctx context.Context, source pluginapi.Registrat
 	return f.FindDestination(ctx, pluginapi.Target{Name: source.Name})
 }
 
-// olderTransport is a transport whose connections can look for destinations only.
+// olderTransport is a transport whose connections can look up destinations, but not sources.
 type olderTransport struct{ pluginapi.Transport }
 
 type olderEndpoint struct{ pluginapi.Endpoint }

@@ -91,7 +91,7 @@ func checkSocketFile(ctx context.Context, path string) error {
 	}
 	switch conn, err := new(net.Dialer).DialContext(ctx, "unix", path); {
 	case err == nil:
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close() // a close error does not matter, because nothing was sent
 		return inUseWarning(fmt.Errorf("another process is listening on %s", path))
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ECONNREFUSED): // the service replaces a stale file
 		return checkDirectory(filepath.Dir(path))
@@ -114,7 +114,7 @@ func checkPeers(ctx context.Context, dialer net.Dialer, peers []any) error {
 			errs = append(errs, warning{fmt.Errorf("%w; start the peer, or correct settings.connect", err)})
 			continue
 		}
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close() // a close error does not matter, because nothing was sent
 	}
 	return errors.Join(errs...)
 }

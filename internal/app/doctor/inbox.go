@@ -14,8 +14,8 @@ import (
 const (
 	// markBytes is the size of an inbox mark with its index entries, assuming a short service name.
 	markBytes = 170
-	// largeInbox is the size that deserves a warning. With the default retention, about 100 marks
-	// a second reach it.
+	// largeInbox is the inbox size in bytes above which doctor warns. With the default retention, about
+	// 100 marks a second reach it.
 	largeInbox = 10e9
 )
 

@@ -93,7 +93,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	for _, f := range refused.Findings {
 		f.Subscription, f.Places = "", nil // the subscription and source locations are doctor's own, not the service's
 		if f.Option == "Connect" {
-			f.Option = "" // the user did not write this name
+			f.Option = "" // omit the option's name, which is not one that the user wrote
 		}
 		if errors.Is(f.Err, context.DeadlineExceeded) {
 			f.Fix = "check the address, or raise --timeout"

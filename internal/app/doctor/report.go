@@ -27,8 +27,8 @@ type Report struct {
 type Check struct {
 	Name   string `json:"name"`
 	Status string `json:"status"` // ok, warn, fail or skip
-	Detail string `json:"detail"` // ends with the fix if there is a problem
-	Risk   bool   `json:"risk"`   // the warning is a missing source or destination, or a way to lose messages or multiply retries
+	Detail string `json:"detail"` // the description, which ends with the fix if there is a problem
+	Risk   bool   `json:"risk"`   // the warning fails --strict: a missing source or destination, possible message loss, or multiplied retries
 }
 
 // warning is a problem that does not prevent startup.

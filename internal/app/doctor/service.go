@@ -57,7 +57,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		return
 	}
 	tables := sync.OnceValue(func() []core.Table {
-		all, _ := h.Explain(ctx) // an error is already reported
+		all, _ := h.Explain(ctx) // ignore the error, which the configuration check has already reported
 		return all
 	})
 	names := configuredNames{endpoints, tables, checked.Brokers}

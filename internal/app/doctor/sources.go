@@ -40,7 +40,7 @@ func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers 
 			r.Warn(name, n.Headline+". "+n.Advice)
 		}
 	}
-	for _, p := range s.AllProgress() { // ChangesWith has made these settings the target of each move
+	for _, p := range s.AllProgress() { // after ChangesWith, each move is judged as if these settings were deployed
 		for _, warning := range p.Warnings {
 			r.Warn(name, warning)
 		}

@@ -37,7 +37,7 @@ func Import(ctx context.Context, r io.Reader, into journal.Editor) (added, skipp
 	if err != nil {
 		return 0, 0, fmt.Errorf("create a temporary file: %v: set TMPDIR to a writable directory", err) //nolint:errorlint // the input is not at fault
 	}
-	defer func() { _ = spool.Close() }() // its content is no longer needed
+	defer func() { _ = spool.Close() }() // a close error does not matter, because the content is no longer needed
 	// Remove the name at once, so that a crash leaves no messages behind.
 	if err := os.Remove(spool.Name()); err != nil {
 		return 0, 0, err

@@ -43,7 +43,7 @@ type Letter struct {
 	Carry    []byte   `json:"carry,omitempty"`    // the transport's own data, such as a reply address
 }
 
-// NewSummary converts l without its message.
+// NewSummary converts a stored dead letter to a Summary, which omits its message.
 func NewSummary(l journal.DeadLetter) Summary {
 	s := Summary{
 		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Time: l.Time.UTC(), Endpoint: l.Endpoint, Subscription: l.Subscription,
@@ -55,7 +55,7 @@ func NewSummary(l journal.DeadLetter) Summary {
 	return s
 }
 
-// New converts l.
+// New converts a stored dead letter to a line of an export.
 func New(l journal.DeadLetter) Letter {
 	out := Letter{Summary: NewSummary(l), Content: NewContent(l.Message), Carry: l.Carry}
 	if l.Original != nil {

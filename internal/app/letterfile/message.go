@@ -35,11 +35,11 @@ type Header struct {
 // Bytes is message data in JSON, whose strings cannot hold arbitrary bytes.
 type Bytes struct {
 	Text   *string `json:"text,omitempty"` // set if the data is printable UTF-8
-	Base64 *string `json:"base64"`         // always written, but an import may omit it
+	Base64 *string `json:"base64"`         // the data in base64; an export always has it, but an import may omit it
 	Raw    []byte  `json:"-"`
 }
 
-// NewMessage converts m.
+// NewMessage converts m to its JSON form.
 func NewMessage(m core.Message) Message { return Message{m.Name, NewContent(m)} }
 
 // NewContent converts the headers and payload of m.
@@ -51,7 +51,7 @@ func NewContent(m core.Message) Content {
 	return c
 }
 
-// NewBytes converts data.
+// NewBytes converts data to its JSON form.
 func NewBytes(data []byte) Bytes {
 	b := Bytes{Base64: new(base64.StdEncoding.EncodeToString(data)), Raw: data}
 	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' }

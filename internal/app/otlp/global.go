@@ -20,10 +20,10 @@ type (
 	servicePropagator struct{ propagation.TextMapPropagator }
 )
 
-// program holds what the program itself has set up in package otel.
+// program holds the OpenTelemetry globals that the application has set itself.
 type program struct {
-	tracers    traceapi.TracerProvider       // nil if not set
-	propagator propagation.TextMapPropagator // nil if not set
+	tracers    traceapi.TracerProvider       // the application's tracer provider, or nil
+	propagator propagation.TextMapPropagator // the application's propagator, or nil
 	hasMeters  bool
 }
 

@@ -45,16 +45,16 @@ type Exporter struct {
 
 	log             *slog.Logger
 	options         Options
-	traces, metrics *target // nil if not exported
-	tracesErr       error   // matters only if the program has no tracer provider
+	traces, metrics *target // the export settings of each signal; nil if it is not exported
+	tracesErr       error   // an error in the trace settings; ignored if the program has its own tracer provider
 	late            lateTracer
 
-	// Set by Start.
+	// Start sets the following fields.
 	program  program
 	resource func() *resource.Resource
 	// redirectLogs changes the SDK's global state, so it runs only if something is exported.
 	redirectLogs func()
-	shutdown     []func(context.Context) error // shut down the providers that the Exporter created
+	shutdown     []func(context.Context) error // functions that shut down the providers that the Exporter created
 }
 
 // New returns an exporter for the signals that the environment asks for, if any.

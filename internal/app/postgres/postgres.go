@@ -72,7 +72,7 @@ func (j *Journal) Close() error {
 
 // Services lists the services in the database, as in [operator.Replicated]. It ignores c.Service, and never migrates.
 func Services(ctx context.Context, c storage.Config) (names, others []string, err error) {
-	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // checks the server, schema and role, for any service
+	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // opening checks the server, schema and role; the service name is arbitrary
 	if errors.Is(err, pgjournal.ErrNeedsMigration) {
 		return nil, nil, fmt.Errorf("%w, or start the service", err)
 	}

@@ -58,7 +58,7 @@ func AddPrivacyFlags(flags FlagSet, o *admin.Options) {
 // Admin is the HTTP server that --admin starts.
 type Admin struct {
 	admin.Options
-	Address     string             // empty if the server is disabled
+	Address     string             // the address to listen on; empty disables the server
 	Metrics     *telemetry.Metrics // the host's meter; required if Address is set
 	JournalPath string             // the SQLite journal to open for the console, if any
 	Lookup      func(name string) (string, bool)
@@ -74,7 +74,7 @@ func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err err
 	if err != nil {
 		return err
 	}
-	defer func() { _ = l.Close() }() // the server may have closed it
+	defer func() { _ = l.Close() }() // ignore the error, because the server may have closed l already
 
 	o, link := a.Options, "http://"+l.Addr().String()+"/"
 	o.Logger = log

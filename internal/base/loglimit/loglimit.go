@@ -20,7 +20,7 @@ type Limiter struct {
 
 	mu         sync.Mutex
 	refilledAt time.Time
-	used       int // of the burst
+	used       int // how many lines of the burst have been used
 	suppressed int // events since the last line
 	held       func(events int)
 	heldLevel  slog.Level
@@ -39,8 +39,8 @@ func (l *Limiter) Allow() (events int) {
 }
 
 // Hold returns 0 if the caller may log its line now. Otherwise it keeps write for Flush, and returns
-// the number of suppressed events. After the first, the caller must call Flush when it is Due. Only
-// the latest line of the highest level is kept, so that warnings hide no error.
+// the number of suppressed events. If that is 1, the caller must call Flush at the time that Due returns.
+// Only the latest line of the highest level is kept, so that a warning cannot hide an error.
 func (l *Limiter) Hold(level slog.Level, write func(events int)) (suppressed int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -29,12 +29,12 @@ const (
 // Environment has the limits that a process was started with, in bytes. 0 means no limit.
 type Environment struct {
 	Container  int64
-	PerProcess int64 // from Variable
+	PerProcess int64 // the limit for each process, from GOMEMLIMIT
 }
 
 // Budget is the memory limit that a host and its plugins share.
 type Budget struct {
-	Total     int64  // 0 if there is no budget
+	Total     int64  // the limit in bytes; 0 if there is no budget
 	Source    string // describes where a default Total came from
 	Processes int
 }
@@ -70,7 +70,7 @@ func (b Budget) Messages() int64 {
 	if b.Total == 0 {
 		return 0
 	}
-	spare := max(b.Total-b.Idle(), b.Total/4) // Idle is only an estimate
+	spare := max(b.Total-b.Idle(), b.Total/4) // allow at least a quarter, because Idle is only an estimate
 	n := max(spare/copiesPerMessage, 1)
 	if n > mebibyte {
 		n -= n % mebibyte // round down to whole MiB for display

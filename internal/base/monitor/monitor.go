@@ -17,7 +17,7 @@ type Monitor struct {
 	mu       sync.Mutex
 	after    []func()
 	notified bool
-	changed  chan struct{} // nil unless a goroutine is in Wait
+	changed  chan struct{} // Notify closes this channel; it is nil unless a goroutine is in Wait
 }
 
 // Lock locks m.

@@ -31,9 +31,9 @@ func applyClientSettings(c *pgconn.Config) error {
 			if value != "disable" && value != "prefer" {
 				return &ParseError{"GSSAPI encryption is not supported", "replace gssencmode with sslmode=verify-full"}
 			}
-		// These have no effect here: only one host is the primary, and Go's TLS never compresses.
+		// Ignore the next settings, which have no effect here: only one host is the primary, and Go's TLS never compresses.
 		case "load_balance_hosts", "sslcompression", "gsslib", "gssdelegation":
-		// Ignoring one of these would weaken a check, or connect to another server.
+		// Refuse the next settings, because ignoring them would weaken a check or connect to another server.
 		case "hostaddr", "requiressl", "requirepeer", "sslcrl", "sslcrldir", "ssl_min_protocol_version", "ssl_max_protocol_version":
 			return &ParseError{name + " is not supported", "remove it, and use host, sslmode and sslrootcert"}
 		// These keys do not set the host, so pgx would connect to its default host.

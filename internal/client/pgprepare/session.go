@@ -20,7 +20,7 @@ const replanInterval = 1000
 // session tracks the prepared statements of one direct connection, by their SQL.
 type session struct {
 	conn     *pgx.Conn
-	capacity int             // the maximum size of known
+	capacity int             // the maximum number of statements in the map known
 	known    map[string]bool // statements that are pending, prepared, or refused by the server
 	running  []string        // the plain writes of the current query or batch
 	pending  []string        // statements to prepare after the transaction
@@ -74,7 +74,7 @@ func (s *session) forget(sql string) {
 
 // deallocateStale deallocates the stale statements. It also works in an aborted transaction.
 func (s *session) deallocateStale(ctx context.Context) {
-	for len(s.stale) > 0 && s.conn.Deallocate(ctx, s.stale[0]) == nil { // on error, the caller's query fails too
+	for len(s.stale) > 0 && s.conn.Deallocate(ctx, s.stale[0]) == nil { // errors are not reported here, because the caller's query will fail too
 		s.stale = s.stale[1:]
 	}
 }
@@ -87,7 +87,7 @@ func (s *session) maintain(ctx context.Context) error {
 	if s.conn.PgConn().TxStatus() != idle {
 		return nil
 	}
-	if err := ctx.Err(); err != nil { // prepare would close the connection
+	if err := ctx.Err(); err != nil { // preparing with a cancelled context would close the connection
 		return err
 	}
 	var errs []error

@@ -118,7 +118,7 @@ func TestNothingIsPreparedThroughPgBouncer(t *testing.T) {
 	}
 }
 
-// A pooler may report real backend PIDs, but its backend was started before the client connected.
+// A pooler may report real backend PIDs. It is still detected, because the backend is older than the connection.
 func TestProcessThatIsOlderThanTheConnectionIsNotDirect(t *testing.T) {
 	c := connect(t, server.Database(t), nil)
 	if isDirect(t.Context(), c.Conn, time.Now().Add(time.Minute)) {

@@ -31,7 +31,7 @@ type Proxy struct {
 // pair is a client's connection and the matching one to the server.
 type pair struct {
 	client net.Conn
-	server net.Conn // nil while it is being dialed; the proxy's mutex guards it
+	server net.Conn // nil until the dial has finished; guarded by the proxy's mutex
 	cancel context.CancelFunc
 }
 
@@ -114,12 +114,12 @@ func (p *Proxy) serve(client net.Conn) {
 	p.mu.Lock()
 	c.server = server
 	p.mu.Unlock()
-	if ctx.Err() == nil { // a cut during the dial has not closed server
+	if ctx.Err() == nil { // skip forwarding if Cut ran during the dial, when it could not close server
 		p.forward(ctx, client, server)
 	}
 }
 
-// add returns false if the proxy refuses the client.
+// add registers a client's connection, and reports whether the proxy accepts it.
 func (p *Proxy) add(c *pair) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,7 +137,7 @@ func (p *Proxy) remove(c *pair) {
 
 func (c *pair) close() {
 	c.cancel()
-	_ = c.client.Close() // it may be closed already
+	_ = c.client.Close() // ignore the error, because the connection may be closed already
 	if c.server != nil {
 		_ = c.server.Close()
 	}

@@ -121,7 +121,7 @@ func (j *Journal) Parkable(ctx context.Context, id string) (*stored.Message, err
 	return m, nil
 }
 
-// Parked returns e as it is stored once an operator has parked it. where is its former place.
+// Parked returns e as it is stored once an operator has parked it. The string where says where it was waiting.
 func Parked(e journaltype.JournalEntry, where string) journaltype.JournalEntry {
 	if due := time.Now().Add(parkDelay); e.Due.Before(due) {
 		e.Due = due

@@ -52,7 +52,7 @@ func (h *Holds) Paused(at core.Destination) bool {
 	if i < 0 {
 		return false
 	}
-	paused := h.problems[i].Replicas // empty unless the journal is shared
+	paused := h.problems[i].Replicas // the replicas that have paused it; empty unless the journal is shared
 	return len(paused) == 0 || !slices.ContainsFunc(h.state.Live, func(r sources.Replica) bool {
 		return slices.Contains(r.Subscriptions, at) && !slices.Contains(paused, r.Name)
 	})

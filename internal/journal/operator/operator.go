@@ -54,7 +54,7 @@ type Replicated interface {
 	CountDelayed(ctx context.Context) (map[core.Destination]int, error)
 }
 
-// Journal is a journal as the tools see it. The parts that it lacks are nil.
+// Journal is the operator tools' view of a journal. Fields for features that the journal lacks are nil.
 type Journal struct {
 	journaltype.Inspector
 	Editor     journaltype.Editor

@@ -130,7 +130,7 @@ func (j *Journal) getQueued(ctx context.Context, id string, state journaltype.St
 }
 
 // changeQueued applies action to the messages in f.IDs that are in a broker's queue, and then calls the
-// function journal for the others. The queues come first, because they hold the later messages of each key.
+// journal callback for the other IDs. The queues come first, because they hold the later messages of each key.
 func (j *Journal) changeQueued(
 	ctx context.Context, action queue.Action, f journaltype.Filter, journal func(context.Context, journaltype.Filter) (journaltype.Result, error),
 ) (total journaltype.Result, err error) {

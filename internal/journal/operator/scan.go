@@ -33,7 +33,7 @@ type Scope struct {
 // arrive in a table or queue while it is being read, or the scan of a busy service would never end.
 type Scanner struct {
 	Queues   *queue.Set
-	Examined int // the messages read so far, including those that a filter has left out
+	Examined int // the number of messages read so far, including those that a filter has left out
 
 	stages []stage // the stages that are not finished yet
 	at     position
@@ -46,15 +46,15 @@ type Scanner struct {
 
 // stage is the part of a scan that reads one table or queue.
 type stage struct {
-	key    string // puts the stages in order
+	key    string // the stage's sort key
 	place  string // the name under which Places lists the stage; empty to leave it out
 	queued bool
-	// last, if not nil, returns the ID at which the stage ends.
+	// The function last, if not nil, returns the ID at which the stage ends.
 	last func(ctx context.Context) (string, error)
 	read func(ctx context.Context, at position) (queue.Page, error)
 }
 
-// position is a stage's progress: it continues after one message ID, and ends at another.
+// position is a stage's progress. The stage continues after the message ID `after`, and ends at the ID `last`.
 type position struct{ after, last string }
 
 // Scan returns a scanner that starts at the result of Scanner.Cursor, or at the beginning if that is empty.
@@ -111,7 +111,7 @@ func (s *Scanner) seek(cursor string) error {
 // Done reports whether the scanner has reached the end.
 func (s *Scanner) Done() bool { return len(s.stages) == 0 }
 
-// Places returns where this scanner has looked, has yet to look and cannot look.
+// Places lists the tables and queues that the scanner has searched, has yet to search, or cannot search.
 func (s *Scanner) Places() []queue.Place {
 	places := append([]queue.Place{}, s.places...)
 	for _, st := range s.stages {

@@ -122,8 +122,8 @@ func (j *Journal) entryStage(key, place string, f journaltype.Filter) stage {
 	return st
 }
 
-// letterStages returns the stage for dead letters, which runs last. With a LetterID, it adds a stage that
-// runs first and reads only the matching ones. That stage sets *newest, so that the last can skip them.
+// letterStages returns the final stage, which reads dead letters. With a LetterID, it adds a first stage
+// that reads only the matching letters. That stage sets *newest, so that the final stage can skip them.
 func (j *Journal) letterStages(scope Scope, newest *string) []stage {
 	var f journaltype.DeadLetterFilter
 	if scope.OnlyLetterID {
@@ -149,7 +149,7 @@ func (j *Journal) letterStages(scope Scope, newest *string) []stage {
 	return []stage{first, last}
 }
 
-// endBefore cuts page before the first message for which isPastEnd is true, and then marks it as the last.
+// endBefore cuts page before the first message for which isPastEnd is true. A cut page is marked as the last page.
 func endBefore(page queue.Page, isPastEnd func(*stored.Message) bool) queue.Page {
 	if i := slices.IndexFunc(page.Messages, isPastEnd); i >= 0 {
 		return queue.Page{Messages: page.Messages[:i]}

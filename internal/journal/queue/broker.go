@@ -23,7 +23,7 @@ type Broker struct {
 	Destinations  []string  // the destinations that the service has declared, if a host described the endpoint
 	Unknown       bool      // it is unknown whether the broker is searchable; Err says why
 	Changeable    bool      // the transport can change queued messages
-	Link          link.Link // nil without a connection
+	Link          link.Link // the connection to the plugin, or nil
 	Err           error     // why Link is nil; its message ends with the fix
 }
 

@@ -19,7 +19,7 @@ import (
 const (
 	// callTimeout keeps an unresponsive broker from delaying the search of other places.
 	callTimeout = 15 * time.Second
-	// pageSize is the protocol's limit on messages per call. A tool's batch fits in one call, which keeps its order.
+	// pageSize is the protocol's limit on messages per call. A tool's batch fits in one call, so it stays in order.
 	pageSize = stored.PageEntries
 )
 
@@ -27,8 +27,8 @@ const (
 type Queue struct {
 	stored.QueueName
 	Own      bool // the service consumes this queue
-	OwnTopic bool // the service reads its topic, or has declared it as a destination
-	KeyFunc  bool // see stored.Source
+	OwnTopic bool // the service reads the queue's topic, or has declared it as a destination
+	KeyFunc  bool // only the service can compute a message's key
 
 	broker *Broker
 	name   *transportpb.Queue
@@ -59,7 +59,7 @@ func (q *Queue) SortKey() string { return stored.QueuedID(q.QueueName, "") }
 // Filter selects the queued messages that match all of its non-empty fields.
 type Filter struct {
 	stored.QueueName
-	Own   bool // only the service's groups
+	Own   bool // select only the consumer groups of this service
 	State journaltype.State
 	Key   string
 }
@@ -115,9 +115,9 @@ func CheckState(state journaltype.State) error {
 
 // Page is a part of a queue or a table.
 type Page struct {
-	Messages []*stored.Message // may be empty although more follow
+	Messages []*stored.Message // the page's messages; may be empty even if more pages follow
 	Next     string            // the ID after which the next page starts; empty at the end
-	Skipped  int               // the messages that a filter has left out
+	Skipped  int               // the number of messages that a filter has left out
 }
 
 // Read returns a page of the messages that match f's State and Key, newest first, starting after the given ID.
@@ -253,8 +253,8 @@ func (q *Queue) Apply(ctx context.Context, action Action, ids []string, total *j
 	})
 }
 
-// Purge deletes the message with the ID newest and all older ones, or all messages if newest is empty.
-// It starts with the newest, because deleting a key's first message would let the next one run.
+// Purge deletes the message whose ID is `newest` and all older ones, or all messages if that ID is empty.
+// It deletes newer messages first, because deleting a key's first message would let the next one run.
 func (q *Queue) Purge(ctx context.Context, newest string) (total journaltype.Result, err error) {
 	if newest != "" {
 		if err := q.Apply(ctx, Delete, []string{newest}, &total); err != nil {

@@ -27,7 +27,7 @@ func base64Runs(data []byte, size int) iter.Seq[[]byte] {
 				if base64.RawStdEncoding.DecodedLen(len(digits)) < size {
 					continue
 				}
-				plain, _ := base64.RawStdEncoding.AppendDecode(nil, digits) // the part before an error is worth searching too
+				plain, _ := base64.RawStdEncoding.AppendDecode(nil, digits) // ignore the error, and search the bytes decoded before it
 				if !yield(plain) {
 					return
 				}
@@ -62,8 +62,8 @@ func skipShortRuns(data []byte, size int) []byte {
 
 // base64Run is a run of base64 characters.
 type base64Run struct {
-	digits   []byte   // in the standard alphabet, without line breaks
-	starts   []int    // offsets at which to start decoding: the first for each offset modulo 4
+	digits   []byte   // the run's characters, in the standard alphabet and without line breaks
+	starts   []int    // the offsets at which to start decoding; at most one for each alignment (offset modulo 4)
 	segments [][2]int // the ranges between slashes and line breaks
 }
 
@@ -146,7 +146,7 @@ const maxInflated = 64 << 10
 func isCompressed(data []byte) bool {
 	switch {
 	case bytes.HasPrefix(data, []byte("\x1f\x8b\x08")):
-		return len(data) > 3 && data[3] < 0x20 // the other flags are reserved
+		return len(data) > 3 && data[3] < 0x20 // gzip reserves the top three bits of its flag byte
 	case bytes.HasPrefix(data, []byte("BZh")):
 		return len(data) > 4 && bytes.HasPrefix(data[4:], []byte("1AY")) // the block header follows the one-byte compression level
 	case bytes.HasPrefix(data, []byte("\x78")):

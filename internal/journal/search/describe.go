@@ -20,21 +20,21 @@ const previewBytes = 120
 // Match describes a waiting message. The admin API redacts its fields by their JSON names, so Where,
 // Why and Next must quote neither the message nor an error.
 type Match struct {
-	ID        string            `json:"id"` // unique within its kind
+	ID        string            `json:"id"` // the stored message's ID, which is unique within its Kind
 	Kind      stored.Kind       `json:"kind"`
 	State     journaltype.State `json:"state,omitempty"`
 	Endpoint  string            `json:"endpoint"`
-	Name      string            `json:"name"` // of the subscription, or else of the destination
+	Name      string            `json:"name"` // the name of the subscription, or else of the destination
 	Group     string            `json:"group,omitempty"`
 	Foreign   bool              `json:"foreign,omitempty"` // the message is in a queue that the service does not read
 	MessageID string            `json:"message_id,omitempty"`
-	Field     string            `json:"field,omitempty"` // the first part that matches
+	Field     string            `json:"field,omitempty"` // the name of the first part of the message that matches
 
 	Where string    `json:"where"`
 	Why   string    `json:"why"`
 	Since time.Time `json:"since,omitzero"` // when the message began to wait; zero if unknown
 	Next  string    `json:"next"`
-	Due   time.Time `json:"due,omitzero"` // when Next happens
+	Due   time.Time `json:"due,omitzero"` // when the step that Next describes will happen
 
 	Attempts uint64        `json:"attempts"`
 	Error    string        `json:"error,omitempty"`
@@ -85,7 +85,7 @@ func (d *Match) explain(why, next string) { d.Why, d.Next = why, next }
 // explainUntimed is like explain, for a next step that has no due time.
 func (d *Match) explainUntimed(why, next string) { d.Why, d.Next, d.Due = why, next, time.Time{} }
 
-// explainHolds adds to Next any broker move or pause that must end first.
+// explainHolds adds a note to d.Next about any broker move or pause that must end first.
 func (d *Match) explainHolds(m *stored.Message, holds *operator.Holds) {
 	isQueued := m.Kind == stored.KindQueued
 	if m.Entry == nil || d.Foreign || m.InUse && !isQueued {

@@ -24,8 +24,8 @@ import (
 // frameBytes is the length of the zero byte and the schema ID that start a payload from a schema registry.
 const frameBytes = 5
 
-// payloadText returns a payload in UTF-8 if it is text, and otherwise as it is. binary reports that
-// some of it is not text.
+// payloadText returns a text payload in UTF-8, and any other payload unchanged. The result binary is true
+// if some of the payload is not text.
 func payloadText(m *core.Message) (text []byte, binary bool) {
 	data := m.Payload
 	if len(data) > frameBytes && data[0] == 0 && json.Valid(data[frameBytes:]) {

@@ -15,7 +15,7 @@ import (
 
 // Hit is the result of searching one message.
 type Hit struct {
-	Field   string // empty if the message does not match
+	Field   string // the name of the matching part of the message; empty if nothing matches
 	Excerpt string
 	Binary  bool // a binary payload could contain the text in a form that cannot be searched
 }
@@ -82,11 +82,11 @@ func (k keyMatcher) Mentions(s string) bool {
 func ByText(text string) Matcher { return newTextMatcher(text, false) }
 
 type textMatcher struct {
-	text []byte // the search text, normalized by fold
+	text []byte // the search text, normalized by the function fold
 	// visibleOnly leaves out the parts that the tools hide. A user could otherwise guess them byte by byte.
 	visibleOnly bool
 	hidden      map[string]bool // caches isHidden, which would take half of a search's time
-	buffer      []byte          // for fold
+	buffer      []byte          // scratch space for the function fold
 }
 
 // foldBufferSize saves an allocation for most payloads.
@@ -169,7 +169,7 @@ const (
 // find returns an excerpt around the text in data, or "".
 func (t textMatcher) find(data []byte) string { return t.findEncoded(data, maxEncodings, new(bool)) }
 
-// findEncoded is like find. It sets compressed if it meets compressed data inside base64.
+// findEncoded is like the method find. It sets *compressed if it finds compressed data inside base64.
 func (t textMatcher) findEncoded(data []byte, encodings int, compressed *bool) string {
 	if len(data) == 0 {
 		return ""

@@ -46,8 +46,8 @@ func Queued(f queue.Filter) Query { return Query{Scope: operator.Scope{QueuesOnl
 // Page is a part of the answer to a Query.
 type Page struct {
 	Items     []Match       `json:"items"`
-	Inbox     []InboxAnswer `json:"inbox,omitempty"` // on the last page, if the query has a message ID
-	Places    []queue.Place `json:"places"`          // omits the places that earlier pages finished searching
+	Inbox     []InboxAnswer `json:"inbox,omitempty"` // the inbox lookups; set only on the last page, if the query has a message ID
+	Places    []queue.Place `json:"places"`          // the tables and queues, except those that earlier pages finished searching
 	Examined  int           `json:"examined"`
 	Opaque    int           `json:"opaque,omitempty"` // the number of binary or damaged messages that could hide a match
 	NextAfter string        `json:"next_after,omitempty"`

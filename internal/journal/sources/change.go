@@ -23,7 +23,7 @@ type Notice struct {
 	Count        Count  `json:"count,omitzero"` // the source's last message count
 	Risk         bool   `json:"risk,omitempty"` // the notice makes doctor --strict fail
 
-	from, to *Source // to is nil for a notice from Unread
+	from, to *Source // the former source and its replacement; `to` is nil in a notice from Unread
 }
 
 // Changes returns the sources whose transport, group or store has changed outside a move, and those on
@@ -80,7 +80,7 @@ func (s *State) isRead(source *Source) bool {
 }
 
 // splitOutbox returns a notice that replicas use different brokers for an endpoint, so outbox messages may
-// go to a broker that nobody reads. It returns nil if one of the endpoint's subscriptions gets that notice.
+// go to a broker that nobody reads. It returns nil if a subscription of the endpoint already has that notice.
 func (s *State) splitOutbox(from, to *Source) []Notice {
 	read := s.all(func(other *Source) bool {
 		return other.Endpoint == from.Endpoint && other.keepsMessages() && s.inUse(other)

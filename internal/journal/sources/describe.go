@@ -124,7 +124,7 @@ func (s *Source) place() string {
 	return fmt.Sprintf("%s (group %q)", printable(s.Transport), s.Group)
 }
 
-// placeBeside is like place, but adds the store if that is needed to distinguish s from other.
+// placeBeside is like the method place, but adds the store if that is needed to distinguish s from other.
 func (s *Source) placeBeside(other *Source) string {
 	if s.Transport != other.Transport || s.SameBroker(&other.Source) {
 		return s.place()

@@ -25,7 +25,7 @@ const (
 type Move struct {
 	Began time.Time `json:"began"`
 	Limit int       `json:"limit"` // the most local retries that the endpoint may store
-	// Replicas were running when the move began. All must stop, because they may have the old broker address.
+	// Replicas lists those that ran when the move began. All must stop, because they may have the old broker address.
 	Replicas []int64 `json:"replicas"`
 	// Direct counts publishes that bypassed the outbox, by destination. Names beyond MaxListed are counted under "".
 	Direct map[string]int `json:"direct,omitempty"`
@@ -38,7 +38,7 @@ type Move struct {
 type Check struct {
 	At       time.Time `json:"at"` // when the check began; zero if none has run
 	Refused  int       `json:"refused"`
-	Refusals []Refusal `json:"refusals,omitempty"` // the first few
+	Refusals []Refusal `json:"refusals,omitempty"` // the first few refused publishes
 	// Destinations is the sorted list of the service's known destinations. "" stands for names beyond MaxListed.
 	Destinations []string `json:"other_destinations,omitempty"`
 }
@@ -64,7 +64,7 @@ type Refusal struct {
 
 // Part is the state of one replica during a move.
 type Part struct {
-	Halted   bool `json:"halted,omitempty"`   // the replica has finished its handlers and stored publishes
+	Halted   bool `json:"halted,omitempty"`   // the replica has no handler or stored publish in flight
 	Reserved int  `json:"reserved,omitempty"` // how many messages the replica may add to the journal
 }
 

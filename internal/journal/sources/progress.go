@@ -36,7 +36,7 @@ type Progress struct {
 	Warnings []string `json:"warnings,omitempty"`
 
 	Deployed bool `json:"-"` // nothing blocks the move, except possibly the check of stored publishes
-	Checked  bool `json:"-"` // see Move.Checked
+	Checked  bool `json:"-"` // the stored publishes have been checked since the latest request
 }
 
 // Drain is the state of one subscription.

@@ -55,11 +55,11 @@ type Replica struct {
 // Record is the stored JSON document. Its times use the journal's clock. A replica drops unknown
 // fields when it rewrites the record, so a new field must be safe to lose.
 type Record struct {
-	Sources []*Source         `json:"sources"` // in the order in which they were added
+	Sources []*Source         `json:"sources"` // all known sources, in the order in which they were added
 	LastID  int               `json:"last_id"`
-	Members map[int64]*Member `json:"members,omitempty"` // by replica
-	Moves   map[string]*Move  `json:"moves,omitempty"`   // by endpoint
-	Ends    map[string]End    `json:"ends,omitempty"`    // by endpoint
+	Members map[int64]*Member `json:"members,omitempty"` // each replica's latest report, by replica ID
+	Moves   map[string]*Move  `json:"moves,omitempty"`   // the moves in progress, by endpoint
+	Ends    map[string]End    `json:"ends,omitempty"`    // the result of the latest move, by endpoint
 }
 
 // Source is a source that the service reads, or once read.
@@ -67,7 +67,7 @@ type Source struct {
 	stored.Source
 	ID    int       `json:"id"`
 	Added time.Time `json:"added"`
-	Seen  time.Time `json:"seen"` // when this was last known to be the current source for its name
+	Seen  time.Time `json:"seen"` // the last time that this source was known to be the current one for its name
 
 	// Watched means that replacing the source causes a notice even if it is empty. It is set when a replica
 	// uses the source outside a move, and cleared by a finished move or a dismissal. Read-only endpoints and
@@ -77,9 +77,9 @@ type Source struct {
 	Target  bool `json:"target,omitempty"` // the source was opened during a move, and has not been used outside one
 
 	Dismissed       bool `json:"dismissed,omitempty"`        // an operator has approved a disagreement or the next change
-	UnreadDismissed bool `json:"unread_dismissed,omitempty"` // Unread omits the source until a replica reads it again
+	UnreadDismissed bool `json:"unread_dismissed,omitempty"` // an operator has dismissed the Unread notice; cleared when a replica reads the source
 
-	// Replicas record these when they stop, and throughout a move.
+	// Replicas record the next two fields when they stop, and throughout a move.
 	Count    Count     `json:"count,omitzero"`
 	ActiveAt time.Time `json:"active_at,omitzero"` // no message was delivered or published after this
 }
@@ -90,14 +90,14 @@ type Count struct {
 	Unread  int       `json:"unread"`
 	Unacked int       `json:"unacked"`
 	Delayed int       `json:"delayed"`
-	Partial bool      `json:"partial,omitempty"` // there may be more
+	Partial bool      `json:"partial,omitempty"` // the count is incomplete, so there may be more messages
 }
 
 // Member is the latest report of a replica. Replicas of earlier releases have none.
 type Member struct {
-	Sources []int           `json:"sources"`         // source IDs, except for endpoints whose move the replica missed
+	Sources []int           `json:"sources"`         // the IDs of the replica's sources, except on endpoints whose move it missed
 	Open    []int           `json:"open,omitempty"`  // during a move, the sources that can receive messages
-	Parts   map[string]Part `json:"parts,omitempty"` // by endpoint
+	Parts   map[string]Part `json:"parts,omitempty"` // the replica's state in each move, by endpoint
 	Left    bool            `json:"left,omitempty"`  // the replica has shut down gracefully
 }
 
@@ -226,7 +226,8 @@ func (s *State) readers(source *Source) []Replica {
 
 func (s *State) inUse(source *Source) bool { return len(s.readers(source)) > 0 }
 
-// compareUse is positive if a is more current than b. Sources in use come first, then the more recent ones.
+// compareUse returns a positive number if a is more current than b. A source in use beats an unused one, and
+// otherwise the more recent source wins.
 func (s *State) compareUse(a, b *Source) int {
 	switch usesA, usesB := s.inUse(a), s.inUse(b); {
 	case usesA && usesB:

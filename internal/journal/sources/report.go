@@ -106,11 +106,11 @@ func (s *State) noteUse(source *Source, r *Report, reading *Reading) {
 
 func (s *State) noteCount(source *Source, r *Report, reading *Reading) {
 	if !r.Leaving && !s.Moving(source.Endpoint) {
-		source.Count = Count{} // a running replica's count would be out of date after a crash
+		source.Count = Count{} // store no count for a running replica, because a crash would leave it out of date
 		return
 	}
 	if r.Starting && !source.Old {
-		source.Count = Count{} // the count may be left over from an aborted move
+		source.Count = Count{} // discard any count that is left over from an aborted move
 	}
 	source.noteActivity(s.journalTime(reading.ActiveAt))
 	if at := s.journalTime(reading.Count.At); at.After(source.Count.At) {

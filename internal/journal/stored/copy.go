@@ -82,7 +82,7 @@ type fieldReader struct {
 	failed bool
 }
 
-// verified returns a reader for the bytes before the checksum, or a failed one if it is wrong.
+// verified returns a reader for the bytes before the checksum. If the checksum is wrong, the reader has failed.
 func verified(b []byte) fieldReader {
 	end := len(b) - crc32.Size
 	if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) {

@@ -55,8 +55,8 @@ func NotEdited(id string) error {
 }
 
 // Imports returns the letters to insert for an import, each with a Key that detects a repeated import.
-// It omits letters that the journal already has: those that match an entry of present by ID, message ID
-// and time. The times may differ by tolerance.
+// It omits a letter that the journal already has: one that the map `present` contains with the same ID,
+// message ID and time. The times may differ by tolerance.
 func Imports(letters []dlq.Letter, present map[string]dlq.Letter, tolerance time.Duration) (fresh []dlq.Letter) {
 	for _, l := range letters {
 		l.Message.Headers = l.Message.Headers.Without(hostHeaders...)

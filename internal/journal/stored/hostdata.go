@@ -13,12 +13,12 @@ import (
 
 // HostData is what a host keeps with a local retry, in localretry.Entry.State.
 type HostData struct {
-	PublishedAt               int64 // as in frame.Delivery
+	PublishedAt               int64 // the publish time, in the same format as frame.Delivery.PublishedAt
 	FirstFailure              time.Time
 	Identity, Position, Carry []byte
 	Scope, Span               string
-	Undecodable               *core.Fault // only its message is stored
-	// Publishes, unless empty, means that the handler has succeeded. Only these are left to send.
+	Undecodable               *core.Fault // the decoding error, if any; only its text is stored
+	// Publishes holds the handler's unsent messages. If there are any, the handler has succeeded and is not rerun.
 	Publishes Publishes
 	// KeyWhenDue is the ordering key of a delayed message, which must not hold that key until it is due.
 	KeyWhenDue string
@@ -108,7 +108,7 @@ func (r *wireReader) optional() []byte {
 	return nil
 }
 
-// flagged reverses appendFlagged.
+// flagged reads a field that appendFlagged wrote.
 func (r *wireReader) flagged() []byte {
 	null, v := r.number() != 0, r.field()
 	if null {

@@ -26,7 +26,7 @@ const (
 type LetterSearch struct {
 	Low, High  int64 // the IDs that are left to search, inclusive
 	Descending bool
-	Text       string // the filter's Text
+	Text       string // the text to search for, from the filter
 
 	// Span returns the lowest and highest ID, and the total size, of the next n letters that
 	// an index yields for the filter. The IDs are 0 if there are none.
@@ -54,7 +54,7 @@ func (h *Hit) has(text string) bool {
 }
 
 func messageHas(column []byte, text string) bool {
-	c, _ := DecodeCopy(column) // a damaged message is empty
+	c, _ := DecodeCopy(column) // a damaged message decodes as empty, and so does not match
 	return bytes.Contains(c.Message.Payload, []byte(text)) || slices.ContainsFunc(c.Message.Headers, func(h core.Header) bool {
 		return strings.Contains(h.Name, text) || bytes.Contains(h.Value, []byte(text)) && !redact.Header(h.Name)
 	})
@@ -66,7 +66,7 @@ func (s *LetterSearch) Next(limit int) (ids []int64, err error) {
 	return ids, err
 }
 
-// each visits up to limit further matches.
+// each calls visit for up to limit further matches.
 func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
 	for n := min(limit, stepLetters); limit > 0 && s.Low <= s.High; {
 		low, high, size, err := s.Span(n)
@@ -105,8 +105,8 @@ func (s *LetterSearch) pass(low, high int64) {
 	}
 }
 
-// ReadPage returns up to limit matches, or [PageBytes] of them. read returns the letters that
-// still exist, up to a total size.
+// ReadPage returns up to limit matches, or [PageBytes] of them. The callback read must return the letters
+// that still exist, up to a total size.
 func ReadPage(s *LetterSearch, limit int, read func(ids []int64, size int) ([]journaltype.DeadLetter, error)) (page []journaltype.DeadLetter, _ error) {
 	for size := PageBytes; len(page) < limit && size > 0; {
 		ids, err := s.Next(limit - len(page))

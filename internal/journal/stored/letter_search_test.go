@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// evenLetters returns a search for the even IDs up to 10,000. The letters from 5,000 to 5,099
-// have 3 MiB each.
+// evenLetters returns a search that matches the even IDs up to 10,000. The dead letters with IDs from
+// 5,000 to 5,099 are 3 MiB each.
 func evenLetters(t *testing.T, descending bool) *LetterSearch {
 	s := &LetterSearch{Low: 1, High: 10_000, Descending: descending}
 	size := func(low, high int64) int64 { return max(min(high, 5099)-max(low, 5000)+1, 0) * (3 << 20) }

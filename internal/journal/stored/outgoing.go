@@ -15,7 +15,7 @@ import (
 // a schedule name.
 type Outgoing struct {
 	Copy journaltype.Copy
-	Due  time.Time // zero unless it is delayed or parked
+	Due  time.Time // when to publish the message; zero unless it is delayed or parked
 	Name string    // the schedule name, if it has one
 
 	// These two fields are stored only as part of Publishes.
@@ -25,7 +25,7 @@ type Outgoing struct {
 	// The outbox sets the remaining fields.
 	ID, Lane int64
 	Server   int64  // the start time of the database server that the row was read from
-	Reason   string // why it is parked
+	Reason   string // why the message is parked
 	// Token is a random deduplication ID. Message IDs and row numbers would not do, because they can
 	// repeat. It is empty in the rows of earlier releases.
 	Token string

@@ -20,7 +20,7 @@ var (
 	settings = regexp.MustCompile(`(?i)^[\s"']*(\w+\s*=(.*[\s;"'])?)?(host|hostaddr|server|dbname|database|user|password|service)\s*=`)
 	// fileName matches a name such as host=web1/retries.db, which is more likely a path.
 	fileName = regexp.MustCompile(`^[^\s;]*\.(db|sqlite3?)$`)
-	// password allows one slash after a URL's scheme, as in a cleaned path.
+	// password matches a password setting or a URL's login. It allows one slash after the scheme, as in a cleaned path.
 	password = regexp.MustCompile(`(?i)(password|pwd)\s*=|:/+[^/]*:[^/]*@`)
 )
 

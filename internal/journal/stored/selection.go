@@ -42,7 +42,7 @@ func Select(f journaltype.Filter) (Selection, error) {
 // Numbered reports whether s can match an entry whose ID is a number.
 func (s Selection) Numbered() bool { return s.Retries || s.Unnamed }
 
-// only limits s to the given IDs. If there are none, it matches nothing.
+// only returns s limited to the given IDs. If ids is empty, the result matches nothing.
 func (s Selection) only(ids []string) Selection {
 	s.IDs, s.Names = ids, nil
 	for _, id := range ids {

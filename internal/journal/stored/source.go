@@ -7,11 +7,11 @@ package stored
 // a program or dial an address from it.
 type Source struct {
 	Endpoint     string `json:"endpoint"`
-	Subscription string `json:"subscription,omitempty"` // empty for the endpoint itself
+	Subscription string `json:"subscription,omitempty"` // the subscription's name; empty if this Source describes the endpoint itself
 
 	Transport  string `json:"transport"`
 	Searchable bool   `json:"searchable,omitempty"` // the transport can list its queues
-	Store      string `json:"store,omitempty"`      // see pluginapi.QueueLister
+	Store      string `json:"store,omitempty"`      // identifies where the broker stores its queues; see pluginapi.QueueLister
 	Unmovable  string `json:"unmovable,omitempty"`  // why a move could lose messages of this source, and the fix
 
 	Group        string `json:"group,omitempty"`

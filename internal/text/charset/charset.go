@@ -42,7 +42,7 @@ func declared(contentType string) string {
 }
 
 func hasMark(data []byte) bool {
-	if len(data) == 0 || data[0] != 0 && data[0] < markUTF8[0] { // the usual case
+	if len(data) == 0 || data[0] != 0 && data[0] < markUTF8[0] { // a quick check for the usual case, in which the first byte cannot start a mark
 		return false
 	}
 	return bytes.HasPrefix(data, markUTF8) || bytes.HasPrefix(data, markUTF16BE) ||

@@ -32,7 +32,7 @@ func address(text string) string {
 	switch at := strings.LastIndexByte(rest, '@'); {
 	case prefix == "" && at <= 0:
 		return text
-	case at == 0: // an abstract socket
+	case at == 0: // a leading @ starts the name of an abstract Unix socket, not a login
 		return prefix + "@" + Login(rest[1:])
 	}
 	return prefix + Login(rest)
