@@ -17,7 +17,7 @@ const (
 	// longer. An audit can be slow, because it reads the dead rows that an old snapshot keeps alive.
 	auditInterval = 5 * time.Second
 	auditRest     = 100
-	// resetListed is how long the warning about a reset sequence stays in the host's health.
+	// resetListed is how long Health keeps listing the warning about a reset ID sequence.
 	resetListed = 10 * time.Minute
 )
 
@@ -31,8 +31,8 @@ const (
 const cachesIDsSQL = `EXISTS (SELECT FROM pg_sequence
 	WHERE seqrelid = pg_get_serial_sequence('longshore_queue.messages', 'id')::regclass AND seqcache > 1)`
 
-// hasHiddenSQL tests whether the cursor of the group g has passed a message that no claim will find. It ignores
-// messages from transactions that were still open at the time, because claims do find those.
+// hasHiddenSQL tests whether the cursor of the group g has skipped a message, so that no claim will lease it.
+// It ignores messages from transactions that were still open at the time, because claims do find those.
 const hasHiddenSQL = `EXISTS (
 	SELECT FROM (SELECT * FROM longshore_queue.cursors WHERE group_id = g.id ORDER BY version DESC LIMIT 1) c
 	JOIN longshore_queue.messages m ON m.topic = g.topic AND m.slot = g.slot AND m.id <= c.last_id
@@ -74,7 +74,7 @@ func (s *session) auditCursor(ctx context.Context, r *reader) {
 		}
 		switch {
 		case err != nil:
-			s.log.Debug("audit the group's cursor", "topic", r.sub.Name, "error", err) // failing claims already report an outage
+			s.log.Debug("audit the group's cursor", "topic", r.sub.Name, "error", err) // log at debug level, because failing claims already report an outage
 		case cachesIDs:
 			r.sub.SetWarning(s.db.inSchema(cacheWarning + ": " + cacheFix))
 		case hasHidden:

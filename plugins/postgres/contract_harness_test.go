@@ -102,7 +102,7 @@ func (c *contract) expire(names string) {
 	time.Sleep(moment)
 }
 
-// apply is like settle, but fails the test unless every verdict succeeds.
+// apply sends a verdict for the named messages, and fails the test unless each one succeeds.
 func (c *contract) apply(names string, v pluginapi.Verdict) {
 	c.Helper()
 	for _, result := range c.settle(names, v) {

@@ -54,7 +54,7 @@ func simulatedContract(t *testing.T, keepOrder bool) *contract {
 // contractRule is a behaviour that both the PostgreSQL queue and its simulation in package leasetest must have.
 type contractRule struct {
 	keepOrder bool
-	restarts  bool // the check restarts the server, so it cannot use the shared one
+	restarts  bool // the check restarts PostgreSQL, so it needs a server of its own
 	check     func(*contract)
 }
 
@@ -89,7 +89,8 @@ func checkCapabilities(c *contract) {
 	}
 }
 
-// Messages that were requeued without counting an attempt come first, in publish order. Others follow by due time.
+// Messages that were requeued without counting an attempt are delivered first, in publish order. The rest
+// follow in order of due time.
 func checkReturnedMessages(c *contract) {
 	c.publish("a1 b1 c1 d1 e1 f1")
 	c.expect(5, "a1 b1 c1 d1 e1")
@@ -138,7 +139,7 @@ func checkClaimSize(c *contract) {
 	c.expect(1, "1#2", "4")
 }
 
-// A fetch that is full of retries still queues one new message, which is then delivered before later retries.
+// Even when retries fill a fetch, it admits one new message to the queue, ahead of any later retries.
 func checkAdmission(c *contract) {
 	c.publish("1 2 3 4")
 	c.expect(2, "1 2")

@@ -28,7 +28,7 @@ const (
 	lockTimeout = "3s"
 )
 
-// cancelledWaitKey marks, in a connection's custom data, a commit that no standby has confirmed.
+// cancelledWaitKey is a key in a connection's custom data. It marks a commit that no standby has confirmed.
 const cancelledWaitKey = "cancelled_wait"
 
 // database is a pool of connections to the primary. It keeps no state in their sessions, so it
@@ -140,8 +140,8 @@ func (db *database) call(ctx context.Context, query string, args []any, results 
 	return db.transact(ctx, func(b *pgx.Batch) { queueRow(b, query, args, results...) })
 }
 
-// transact runs the statements that the function queue adds to a batch. The whole transaction is sent in
-// one protocol message, so the server never waits for the client while it holds locks.
+// transact calls the callback to fill a batch, and runs the batch as a transaction. The whole transaction
+// is sent in one protocol message, so the server never waits for the client while it holds locks.
 func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error {
 	batch := new(pgx.Batch)
 	batch.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
@@ -159,7 +159,7 @@ func (db *database) transactOnIndexes(ctx context.Context, queue func(*pgx.Batch
 	return db.transact(ctx, func(b *pgx.Batch) {
 		for _, setting := range []string{
 			"search_path = longshore_queue, pg_temp", "enable_seqscan = off", "enable_bitmapscan = off", "jit = off", "max_parallel_workers_per_gather = 0",
-			"enable_memoize = off", // the lookups by ID never repeat
+			"enable_memoize = off", // memoizing cannot help, because the lookups by ID never repeat
 		} {
 			b.Queue("SET LOCAL " + setting)
 		}

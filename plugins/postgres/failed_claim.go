@@ -23,7 +23,7 @@ type failedClaim struct {
 // failedClaims keeps each subscription's failedClaim through reconnects.
 type failedClaims struct {
 	mu sync.Mutex
-	// Each Read gets a new driver.Subscription, but with the same Stopping channel.
+	// The key is the subscription's Stopping channel, which stays the same although each Read gets a new Subscription.
 	byStopping map[<-chan struct{}]*failedClaim
 }
 
@@ -51,7 +51,7 @@ func (f *failedClaims) of(sub *driver.Subscription) *failedClaim {
 }
 
 func (c *failedClaim) record(token int64, deliveries []pluginapi.Delivery) {
-	delivered := make([]int64, len(deliveries)) // nil would be sent as NULL
+	delivered := make([]int64, len(deliveries)) // never nil, because pgx would send a nil slice as NULL
 	for i, d := range deliveries {
 		delivered[i] = d.Handle.(handle).message
 	}

@@ -32,7 +32,7 @@ func (f *fixture) proxyClaims(delay time.Duration) (proxy *tcpproxy.Proxy) {
 	classify := func(from *bufio.Reader, address string) ([]byte, int, error) {
 		packet, kind, err := tcpproxy.Chunks(from, address)
 		switch {
-		case bytes.Contains(packet, []byte("locations\x00")): // a column name that only the result of the SQL function claim contains
+		case bytes.Contains(packet, []byte("locations\x00")): // only the result of the SQL function claim has this column name
 			kind = claimReply
 			time.Sleep(delay)
 		case bytes.Contains(packet, []byte(".read(")):

@@ -34,7 +34,7 @@ var faultBySQLState = map[string]core.Fault{
 	"P0002": {Code: core.FaultNotFound, Transient: true, Message: "stop its replicas first, or they create it again"},
 }
 
-// convert returns a fault if the failed call certainly had no effect. Other errors make the driver reconnect.
+// convert turns err into a fault if the call certainly had no effect. Other errors make the driver reconnect.
 func (db *database) convert(err error) error {
 	if err == nil {
 		return nil
@@ -66,7 +66,7 @@ func hasCode(err error, code core.FaultCode) bool {
 	return ok && f.Code == code
 }
 
-// invalidURL returns the fault for a connection string that is invalid, or else err.
+// invalidURL converts an error about an invalid connection string to a fault. It returns other errors unchanged.
 func invalidURL(err error) error {
 	if e, ok := errors.AsType[*pgclient.ParseError](err); ok {
 		return invalid("url", "is not a valid connection string: "+e.Problem, e.Fix)

@@ -52,7 +52,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	signal(s.listener.needed)
 
 	var background sync.WaitGroup
-	defer background.Wait() // Poll cancels ctx when it returns
+	defer background.Wait() // these goroutines end, because Poll cancels ctx when it returns
 	background.Go(func() { s.auditCursor(ctx, r) })
 	background.Go(func() {
 		for sleep(ctx, rejoinInterval, nil) {
@@ -61,7 +61,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 			}
 		}
 	})
-	sub.NeverAckUnseen() // see settleQuery
+	sub.NeverAckUnseen() // after a failover, settleQuery refuses acks so that the messages run again
 	sub.OnBacklogStats(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error {
 		if g.temporary {

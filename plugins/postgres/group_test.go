@@ -21,7 +21,7 @@ import (
 
 const statusQuery = "SELECT topic, group_name, messages FROM status ORDER BY 1, 2"
 
-// serve starts a host that handles the topic.
+// serve starts a host that subscribes to the fixture's topic with the given handler.
 func (f *fixture) serve(o options, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *servicetest.Service {
 	s := servicetest.New(f.T)
 	in := s.Endpoint("in", host.Plugin{InProcess: postgres.New()}, f.settings)

@@ -54,7 +54,7 @@ func (c client) exec(sql string, args ...any) {
 	check(c, err)
 }
 
-// value returns the only value of a query.
+// value runs a query that returns one row with one column, and returns that value.
 func value[T any](c client, sql string, args ...any) (v T) {
 	c.Helper()
 	check(c, c.conn.QueryRow(context.Background(), sql, args...).Scan(&v))

@@ -69,7 +69,7 @@ const withGroup = `WITH g AS MATERIALIZED (
 )`
 
 // withIDs and withNewest add a CTE named listed, with some of the group's messages and their list positions.
-// withIDs selects the IDs $3. withNewest selects the $5 messages before the ID $3, in one scan.
+// withIDs selects the IDs in $3. withNewest selects the $5 newest messages with an ID below $3, in one scan.
 // Each OFFSET 0 forces the planner to look rows up by ID.
 const (
 	withIDs = withGroup + `, listed AS (
@@ -119,7 +119,7 @@ const (
 	FROM g, (SELECT * FROM deliveries WHERE message_id > 0 AND message_id < $3 ORDER BY message_id DESC LIMIT $4) d`
 )
 
-// selectPage returns the first $5 listed messages in the state $4, until their size has reached $6.
+// selectPage returns up to $5 listed messages that are in the state $4. It stops once their total size reaches $6.
 const selectPage = andQueued + `
 SELECT id, state, attempt, published_at, due, headers, payload, total >= $6 FROM (
 	SELECT *, sum(size) OVER (ORDER BY position ROWS UNBOUNDED PRECEDING) AS total
@@ -189,8 +189,8 @@ func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery, before int
 	return ids, page, err
 }
 
-// readPage reads one page. with is withIDs or withNewest, and selection is that query's $3. isFull reports
-// whether the page reached the query's count or size limit.
+// readPage reads one page. The parameter `with` is withIDs or withNewest, and `selection` is that query's $3.
+// isFull reports whether the page reached the query's count or size limit.
 func (i *inspector) readPage(ctx context.Context, q pluginapi.QueueQuery, with string, selection any) (messages []pluginapi.QueuedMessage, isFull bool, err error) {
 	err = i.transact(ctx, func(b *pgx.Batch) {
 		// Without the cursor, the simple protocol would send payloads in hexadecimal, which is much slower.

@@ -22,13 +22,13 @@ type errorStore struct {
 	db      *database
 	schema  *schema
 	log     *slog.Logger
-	failing atomic.Bool // the last write has failed, and that was logged
+	failing atomic.Bool // set after a failed write, so that repeated failures are logged only once
 }
 
 // save stores the LastError of each verdict. It must run before the verdicts end the leases.
 func (s *errorStore) save(ctx context.Context, verdicts []pluginapi.Verdict) {
 	var ids, tokens []int64
-	var texts [][]byte // the database's encoding may be unable to store them as text
+	var texts [][]byte // send bytes, because the database's encoding may be unable to store the errors as text
 	for i := range verdicts {
 		if v := &verdicts[i]; v.LastError != "" {
 			h := v.Handle.(handle)

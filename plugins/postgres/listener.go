@@ -24,7 +24,7 @@ type listener struct {
 	db     *database
 	poller *poller
 	log    *slog.Logger
-	needed chan struct{} // signaled by each new reader
+	needed chan struct{} // each new reader signals this channel to make the listener connect
 }
 
 func (l *listener) run(ctx context.Context) {
@@ -74,7 +74,7 @@ func (l *listener) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
-// receive passes on notifications for listenCheckInterval.
+// receive forwards notifications to the poller, and returns after listenCheckInterval.
 func (l *listener) receive(ctx context.Context, conn *pgx.Conn) error {
 	period, cancel := context.WithTimeout(ctx, listenCheckInterval)
 	defer cancel()

@@ -34,7 +34,7 @@ func (s *session) maintain(ctx context.Context) {
 	}
 }
 
-// sweep removes the entries that expired after since, and returns the value of since for the next call.
+// sweep removes the entries that expired after the time `since`. It returns the time to pass to the next call.
 func (db *database) sweep(ctx context.Context, since time.Time) (next time.Time, err error) {
 	for more := true; more && err == nil; {
 		err = db.call(ctx, "SELECT * FROM longshore_queue.sweep($1)", []any{since}, &since, &more)

@@ -27,7 +27,7 @@ type modelMessage struct {
 	number  int
 	key     string
 	delayed bool
-	// When each event happened, as a value of the counter model.events; 0 if it has not happened yet.
+	// These record the order of events, as values of the counter model.events. 0 means not yet.
 	published, committed, firstLeased int
 
 	unordered bool // the message may have been fetched without KeepOrder, so its order is not checked
@@ -65,7 +65,7 @@ type model struct {
 	deliveries []leased        // deliveries without a final verdict, including stale ones
 }
 
-// smallMigration lowers the limits of the SQL functions, so that a few messages reach them.
+// smallMigration returns the schema's SQL with lower limits, so that a few messages are enough to reach them.
 func smallMigration(t *testing.T) string {
 	script := postgres.MigrationSQL()
 	for name, limit := range map[string]string{"max_late": "5", "max_examined": "7", "max_run": "4", "max_rereads": "3"} {
@@ -172,7 +172,7 @@ func (m *model) wait(t *rapid.T) {
 func (m *model) pass(d time.Duration) {
 	for _, p := range m.publishers {
 		for _, msg := range p.pending {
-			msg.due += d // advance cannot update uncommitted rows, so their remaining delay must stay the same
+			msg.due += d // queue.advance cannot age uncommitted rows, so the model keeps their remaining delay too
 		}
 	}
 	m.now += d

@@ -18,7 +18,7 @@ type poller struct {
 	db       *database
 	schema   *schema
 	interval time.Duration
-	notified chan struct{} // asks for a poll after followUpDelay
+	notified chan struct{} // a signal on this channel schedules a poll after followUpDelay
 
 	mu      sync.Mutex
 	readers map[*reader]struct{}

@@ -169,7 +169,7 @@ func TestOnlyOneConcurrentPublisherNotifiesWhateverItsTopic(t *testing.T) {
 	for i := range publishers {
 		f.newClient().exec(fmt.Sprintf("BEGIN; SELECT publish('topic %d', '')", i))
 	}
-	seconds := int(time.Since(began)/time.Second) + 2 // the lock that picks the notifier changes every second, allowing one more
+	seconds := int(time.Since(began)/time.Second) + 2 // the notification lock changes every second, so allow one notifier per second
 	const locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 	if got := value[int](f.db, locks); got < 1 || got > seconds {
 		t.Errorf("%d of %d publishers notify, want 1 to %d", got, publishers, seconds)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// The limits of one transaction, which keep it far below callTimeout.
+// These limit the size of one transaction, so that it takes far less time than callTimeout.
 const (
 	maxBatch      = 1000
 	maxBatchBytes = 4 << 20
@@ -52,7 +52,7 @@ type publisher struct {
 type epoch struct {
 	ctx     context.Context //nolint:containedctx // canceled by abort
 	abort   context.CancelFunc
-	sending sync.RWMutex // held for reading during each query
+	sending sync.RWMutex // each query holds a read lock, so that an abort can wait for running queries
 }
 
 type chainLink struct{ chain, index uint64 }

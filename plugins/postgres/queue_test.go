@@ -51,7 +51,7 @@ func newQueue(c client, topic string) queue {
 	return queue{c, topic, value[int32](c, "SELECT group_id FROM join_group($1, 'g', false)", topic)}
 }
 
-// publish publishes a message for each key, numbered from first.
+// publish publishes one message for each key. The payloads are the numbers first, first+1, and so on.
 func (q queue) publish(first int, keys []string, delay time.Duration) {
 	q.Helper()
 	q.exec("SELECT publish($1, $2 + i - 1, key, delay => $4) FROM unnest($3::text[]) WITH ORDINALITY u (key, i)", q.topic, first, keys, delay)
@@ -175,7 +175,8 @@ func TestRefundedMessagesKeepTheirPlacesUnlessDelayed(t *testing.T) {
 	}
 }
 
-// With room for three messages, keys a and b get one each. A new message must not take the third slot.
+// A fetch has room for three messages, and keys a and b each take one slot. The third slot must not go to
+// the new message 5 while the requeued message 4 waits.
 func TestNewMessageDoesNotOvertakeARefundedOneBehindKeys(t *testing.T) {
 	q := newQueue(newFixture(t).db, "t")
 	q.publish(1, []string{"a", "a", "b", "", ""}, 0)

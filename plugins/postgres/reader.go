@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// maxClaim keeps a claim short, and its result small enough for the socket's buffer.
+	// maxClaim limits the messages per claim, which keeps the query short and its result within the socket's buffer.
 	maxClaim = 1000
 	// minPollInterval is the wait after the first empty claim. It doubles with each further one,
 	// until the poller takes over.
@@ -37,7 +37,7 @@ type reader struct {
 	lease        time.Duration
 	pollInterval time.Duration
 	wake         chan struct{} // signaled when messages may have become available
-	waiting      atomic.Bool   // the reader is waiting on wake
+	waiting      atomic.Bool   // the reader is blocked on the channel wake
 	failed       *failedClaim
 	pacer        *settlePacer
 
@@ -54,7 +54,7 @@ type handle struct {
 // origin identifies the group and server on which a claim was made.
 type origin struct {
 	group  int32
-	server int64 // see pgclient.ServerStartSQL
+	server int64 // the server's start time, which changes at each restart or failover
 }
 
 // claimed is the result of the SQL function claim.
@@ -63,7 +63,7 @@ type claimed struct {
 	token     int64
 	ids       []int64
 	attempts  []uint32
-	locations pgtype.Text // an array that only the server reads
+	locations pgtype.Text // the messages' row locations; an array that is passed back to the server unparsed
 }
 
 func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
@@ -103,7 +103,7 @@ func (r *reader) await(ctx context.Context, wait time.Duration) {
 // failover, the next ping closes the session, which could strand messages that the query had just leased.
 const claimQuery = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5) WHERE " + pgclient.ServerStartSQL + " = $6"
 
-// claim leases messages and passes them to the driver. more means that another claim may find some.
+// claim leases messages and passes them to the driver. The result `more` means that another claim may find messages.
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
 	c, began := claimed{origin: origin{r.group, r.db.server}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart

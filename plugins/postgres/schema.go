@@ -39,7 +39,7 @@ FROM (SELECT (SELECT tableowner FROM pg_tables WHERE schemaname = 'longshore_que
 type schema struct {
 	db         *database
 	log        *slog.Logger
-	version    atomic.Int64 // 0 if it does not exist yet
+	version    atomic.Int64 // the schema's version; 0 if the schema does not exist yet
 	mayMigrate atomic.Bool
 }
 

@@ -30,7 +30,7 @@ var errOtherServer = &core.Fault{
 type change struct {
 	handle
 	action string
-	after  time.Duration // when the message is due again
+	after  time.Duration // the delay until the message is due again
 }
 
 func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {

@@ -18,7 +18,7 @@ const settlePause = 10 * time.Millisecond
 // pauses between batches of acks, but only while no message waits for them.
 type settlePacer struct {
 	keepingUp atomic.Bool
-	behind    chan struct{} // ends a pause
+	behind    chan struct{} // a signal on this channel ends the pause between batches of acks
 	lastEnd   atomic.Pointer[time.Time]
 }
 
@@ -28,7 +28,7 @@ func newSettlePacer() *settlePacer {
 	return p
 }
 
-// setAwaited records whether messages may be waiting for acks to free their keys or make room.
+// setAwaited records whether messages may be waiting for acks, which free their keys or make room in the window.
 func (p *settlePacer) setAwaited(awaited bool) {
 	if wasKeepingUp := p.keepingUp.Swap(!awaited); wasKeepingUp && awaited {
 		signal(p.behind)

@@ -12,11 +12,11 @@ import (
 
 const (
 	holdSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT"
-	// shortLease expires at once, so that later scans start past the dead index entries. Acks still succeed.
+	// shortLease expires at once, which lets later scans skip the dead index entries. Acks still succeed.
 	shortLease = time.Microsecond
 )
 
-// work runs call, and returns how many blocks and index entries it read in the transport's schema.
+// work runs the function call, and returns how many blocks and index entries it read in the transport's schema.
 func (q queue) work(call func()) int {
 	const query = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid) + pg_stat_get_xact_tuples_returned(oid))::bigint
 		FROM pg_class WHERE relnamespace = 'longshore_queue'::regnamespace`

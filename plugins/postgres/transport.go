@@ -60,8 +60,8 @@ func New() pluginapi.Transport {
 	}.Transport()
 }
 
-// connectionVariables returns the environment variables that can complete a URL. The host warns if it does not
-// pass one to the plugin, which could then use a different server or login than the service.
+// connectionVariables returns the environment variables that can supply parts missing from the URL. The host
+// warns if it withholds one from the plugin, which could then use a different server or login than the service.
 func connectionVariables() []string {
 	return []string{"PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASS*", "PGSERVICE*", "PGSSL*"}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// ballast is the size of a block that is never touched. The live heap is small, so without the block
+// ballast is the size of an unused allocation that pads the heap. The live heap is small, so without it
 // the garbage collector would run almost constantly.
 const ballast = 4 << 20
 
