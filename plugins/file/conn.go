@@ -26,7 +26,7 @@ type conn struct {
 	resume    *resumeState
 	replays   replayGroupSet
 
-	reader atomic.Pointer[reader.Reader] // nil until sharedReader first opens it
+	reader atomic.Pointer[reader.Reader] // the shared reader; nil until sharedReader first opens it
 
 	mu     sync.Mutex // held while the reader is opened
 	closed bool

@@ -22,7 +22,7 @@ import (
 // startedLine matches the host's log line for a started plugin process.
 var startedLine = regexp.MustCompile(`msg="plugin process started" .*pid=(\d+)`)
 
-// kill kills the newest process of the plugin.
+// kill kills the most recently started plugin process.
 func (s *service) kill() {
 	s.t.Helper()
 	found := startedLine.FindAllStringSubmatch(s.Log.String(), -1)

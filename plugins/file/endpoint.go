@@ -35,7 +35,7 @@ func newEndpoint(t *Transport, name string, set settings.Settings, log *slog.Log
 // early lets many services read a file that another process writes.
 func needsWriterAtStartup(u pluginapi.Usage) bool {
 	return slices.ContainsFunc(u.Destinations, func(t pluginapi.Target) bool {
-		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // For is empty if the retried subscriptions are on another endpoint
+		if t.Purpose != pluginapi.PurposeRetry || len(t.For) == 0 { // t.For is empty if the retried subscriptions are on another endpoint
 			return true
 		}
 		return slices.ContainsFunc(t.For, func(id uint32) bool {

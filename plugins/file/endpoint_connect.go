@@ -40,7 +40,7 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 	}
 	c.output = newOutput(e, path, c.notifyReader)
 	if err := e.open(ctx, c); err != nil {
-		_, _ = c.Close(context.WithoutCancel(ctx)) // nothing was written that could be lost
+		_, _ = c.Close(context.WithoutCancel(ctx)) // ignore a failure to close, because nothing was written
 		f := faultOf(op, err)
 		if f.Code == core.FaultConflict && len(f.Diagnostics) > 0 && !publishesOwnMessages(e.usage) {
 			f.Diagnostics[0].Fix = lockedRetryPathFix

@@ -53,7 +53,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 		closeSub(t, subs[i])
 	}
 	w.end()
-	// Once the writer has closed, a reader can take the lock and publish.
+	// Once the writer has closed, a reading endpoint can take the lock and publish.
 	readers[0].put("k", "3")
 	readers[0].end()
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "k 2", "k 3")

@@ -30,7 +30,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return in
 }
 
-// risks returns the ways in which the settings lose records.
+// risks returns a finding for each setting that can cause records to be lost.
 func (e *endpoint) risks() (found []pluginapi.Finding) {
 	if keep := e.settings.Rotate.Keep; keep > 0 {
 		found = append(found, pluginapi.Finding{

@@ -45,7 +45,7 @@ func TestDescribe(t *testing.T) {
 func TestConfigureRefusesInvalidSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name, json string
-		want       []string // "field: substring of the suggested fix"
+		want       []string // the expected diagnostics, each as "field: substring of the suggested fix"
 	}{
 		{"no path", `{}`, []string{"path: set it"}},
 		{"an empty path", `{"path":""}`, []string{"path: at least 1"}},
@@ -148,7 +148,7 @@ func TestInspectRefusesBadNames(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		o    settings.Subscription
-		want string // "option: substring of the message"
+		want string // the expected finding, as "option: substring of the message"
 	}{
 		{"", settings.Subscription{}, `name: ""`},
 		{" ", settings.Subscription{}, `name: " "`},
@@ -245,8 +245,8 @@ func TestConnectLocksOnlyIfTheServiceWillPublish(t *testing.T) {
 	}
 }
 
-// A replay that starts at the end reads nothing, so Inspect warns. With a group there is no warning,
-// because such a replay sets the group's position to the end.
+// A replay that starts at the end of the file reads nothing, so Inspect warns. Inspect does not warn if the
+// replay has a group, because it then has an effect: it sets the group's position to the end.
 func TestInspectWarnsOfAnEmptyReplay(t *testing.T) {
 	for _, tt := range []struct {
 		o    settings.Subscription

@@ -2,5 +2,5 @@
 
 package file
 
-// Polling makes readers poll the stream, so that they work under fake time.
+// Polling makes the transport's readers poll the file, so that they work under fake time.
 func Polling(t *Transport) { t.noNotify = true }

@@ -21,7 +21,7 @@ import (
 // Settle and Release.
 type group struct {
 	name        string
-	maxAttempts uint32 // the policy's attempt limit; 0 = none
+	maxAttempts uint32 // the policy's attempt limit; 0 for no limit
 	settings    settings.Subscription
 	log         *slog.Logger
 	lost        *pluginapi.LossCounter
@@ -52,7 +52,7 @@ type group struct {
 	verdicts       []position.Verdict // scratch space for Settle
 	verdictIndexes []int              // for each element of verdicts, its index in the slice passed to Settle
 
-	atEOF        atomic.Bool   // the cursor has read all current records
+	atEOF        atomic.Bool   // true if the cursor has read all current records
 	copyAppended atomic.Bool   // a retry copy was appended to the file since Receive last checked
 	wake         chan struct{} // wakes Receive when a redelivery or report is waiting
 	mu           sync.Mutex
@@ -160,7 +160,7 @@ func (g *group) Seek(ctx context.Context, to pluginapi.Position) error {
 }
 
 // Finish is called at shutdown. It undoes the attempt count of deliveries that no
-// handler started. The held argument lists the deliveries that wait for a delayed
+// handler started. The argument "held" lists the deliveries that wait for a delayed
 // requeue. A handler has run for those, so their attempts still count.
 func (g *group) Finish(_ context.Context, held []any) {
 	var handled []*position.Entry

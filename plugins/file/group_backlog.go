@@ -13,12 +13,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// backlogInterval is the pause between two counts, and the timeout of each. Counting a large backlog
-// for the first time can take several intervals.
+// backlogInterval is the pause between two backlog counts, and also the timeout of one count. Counting a
+// large backlog for the first time can take several intervals.
 const backlogInterval = 5 * time.Second
 
-// backlog counts a group's unread and unacked records. It counts in the background, and only while
-// stats keeps being called.
+// backlog counts a group's unread and unacked records. It counts in the background, and only as long as
+// its stats method keeps being called.
 type backlog struct {
 	tracker *position.Tracker
 	counter *reader.Counter
@@ -51,7 +51,7 @@ func (b *backlog) stats() pluginapi.Stats {
 func (b *backlog) count(ctx context.Context) {
 	var result pluginapi.Stats
 	began := time.Now()
-	unacked := b.tracker.Unacked() // read this just before Unread takes the cursor's position, so that the two agree
+	unacked := b.tracker.Unacked() // read this just before Unread reads the cursor's position, so that both describe the same moment
 	if unread, err := b.counter.Unread(ctx); err != nil {
 		b.log.Debug("count the backlog", "error", err)
 	} else {

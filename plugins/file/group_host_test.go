@@ -153,7 +153,7 @@ func savedPosition(t *testing.T, path string) *position.Tracker {
 	return p
 }
 
-// A record whose retry count has already reached the attempt limit, as in a dead letter, still runs once.
+// A record is handled once even if its retry count is already at the attempt limit, as a dead letter's can be.
 func TestGroupHandlesARecordAtTheAttemptLimitOnce(t *testing.T) {
 	path := newPath(t)
 	w := open(t, settings.Settings{Path: path}, writerUsage("orders"))
@@ -189,7 +189,7 @@ func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 	}
 }
 
-// positionHolder returns the process that holds the group's position.
+// positionHolder returns the ID of the process that has locked the group's position.
 func positionHolder(t *testing.T, path string) int {
 	t.Helper()
 	raw := filetest.Read(t, filepath.Join(path+".groups", "billing", "orders.pos"))

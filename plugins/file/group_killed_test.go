@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// groupChild names the file that a child process reads until it is killed.
+// groupChild is the environment variable with the path that a child process reads until it is killed.
 const groupChild = "LONGSHORE_TEST_GROUP_CHILD"
 
 // readUntilKilled reads with a group and settles at random, until everything is acked.
@@ -42,7 +42,7 @@ func readUntilKilled(path string) {
 	sub, err := conn.Subscribe(ctx, pluginapi.Registration{Name: "orders", Options: options})
 	check(err)
 	random := rand.New(rand.NewPCG(uint64(os.Getpid()), 7))
-	var hand []pluginapi.Delivery // received, but not yet settled
+	var hand []pluginapi.Delivery // deliveries that were received but are not yet settled
 	for {
 		got, err := sub.Receive(ctx, pluginapi.Room{Messages: 1 + random.IntN(50), Bytes: 1 << 20})
 		check(err)
@@ -52,7 +52,7 @@ func readUntilKilled(path string) {
 			break
 		}
 		random.Shuffle(len(hand), func(i, k int) { hand[i], hand[k] = hand[k], hand[i] })
-		// If some deliveries stay unsettled, requeue at least one below, so that the next Receive returns.
+		// Settle the first n deliveries. If that is not all of them, requeue at least one so that Receive returns again.
 		n := len(hand)
 		if n > 20 && hand[0].Attempt < 50 {
 			n = 1 + random.IntN(n)
@@ -101,9 +101,9 @@ func printDeliveries(what string, ds []pluginapi.Delivery) {
 // childLog is the parent's record of the child processes' progress.
 type childLog struct {
 	t     *testing.T
-	last  map[string]int // attempt of the last delivery that was seen
+	last  map[string]int // the attempt number of each record's latest delivery
 	acked map[string]bool
-	maybe map[string]bool // an ack was in flight when the child was killed
+	maybe map[string]bool // records whose ack was in flight when the child was killed
 	done  bool
 }
 

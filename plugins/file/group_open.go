@@ -30,7 +30,7 @@ func (c *conn) subscribeGroup(ctx context.Context, rd *reader.Reader, r *plugina
 		if g.cursor != nil {
 			g.cursor.Close()
 		}
-		_ = t.Close() // the position is unchanged, and err is the relevant error
+		_ = t.Close() // ignore a failure to close: the position is unchanged, and err matters more
 		return nil, groupFault(op, err)
 	}
 	g.backlog = &backlog{tracker: t, counter: g.cursor.Counter(), log: c.log.With("subscription", r.Name)}
@@ -118,7 +118,7 @@ func (e *positionMismatchError) Error() string {
 
 func (e *positionMismatchError) Unwrap() error { return e.cause }
 
-// fix says how to start the group again, and how to avoid the likely cause.
+// fix returns advice on how to start the group again, and how to avoid the likely cause.
 func (e *positionMismatchError) fix() string {
 	fix := "restore the original stream files, or remove " + e.path + " to reset the group"
 	if p, ok := errors.AsType[*reader.Problem](e.cause); ok && p.Kind == reader.Gone {

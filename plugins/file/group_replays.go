@@ -33,7 +33,7 @@ func (r *replayGroupSet) remove(g *group) {
 // wakeOnRetryReceipts wraps done, the receipt callback for msgs. When a retry copy has
 // been published, the returned callback wakes the groups that read the copy's key.
 func (r *replayGroupSet) wakeOnRetryReceipts(msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) func(int, pluginapi.Receipt) {
-	var keys []string // the names are copied, because a receipt can arrive after msgs is reused
+	var keys []string // copy the key names, because a receipt can arrive after msgs is reused
 	for i := range msgs {
 		if msgs[i].Purpose == pluginapi.PurposeRetry {
 			if keys == nil {

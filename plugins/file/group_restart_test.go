@@ -21,10 +21,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// hostChild names the file that a child process serves until it is killed.
+// hostChild is the environment variable with the path that a child process serves until it is killed.
 const hostChild = "LONGSHORE_TEST_HOST_CHILD"
 
-// awaitReceived waits until the service has the given number of deliveries.
+// awaitReceived waits until the service has received n deliveries.
 func (s *service) awaitReceived(n uint64) {
 	s.t.Helper()
 	s.Eventually("the window is full", func() bool { return s.counters().Received >= n })
@@ -71,7 +71,7 @@ func TestGracefulRestartsCostPrefetchedMessagesNoAttempt(t *testing.T) {
 		if n := s.counters(); n.Released < window-2 {
 			t.Errorf("counters %+v", n)
 		}
-		for _, r := range s.RemainingRuns() { // runs that began before shutdown
+		for _, r := range s.RemainingRuns() { // these handler runs began before shutdown
 			acked[r] = true
 		}
 	}
@@ -114,7 +114,7 @@ func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 			path := newPath(t)
 			recreateFile(t, path, 3)
 			want := []string{fmt.Sprintf("1 %d", tt.next), "2 1", "3 1"}
-			// Use fake time, because a plugin has only a moment to save its position after the shutdown timeout.
+			// Use fake time. After the shutdown timeout, the plugin has very little time to save its position.
 			synctest.Test(t, func(t *testing.T) {
 				end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
 				s := newServiceOn(t, host.Plugin{InProcess: file.New(file.Polling)}, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
@@ -161,8 +161,8 @@ func serveUntilKilled(path string) {
 	check(h.Run(context.Background()))
 }
 
-// Killing the host costs every delivered message an attempt. The default window starts at one message,
-// so only the running message is affected.
+// When the host is killed, every delivered message uses up an attempt. The default window starts at one
+// message, so only the message whose handler was running is affected.
 func TestGroupWhoseHostIsKilled(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
@@ -190,7 +190,7 @@ func TestGroupWhoseHostIsKilled(t *testing.T) {
 	closeSub(b.t, s)
 }
 
-// Finish does not count an attempt for a delivery that has no verdict. Requeued and released deliveries count.
+// Finish refunds the attempt of a delivery that was never settled. Requeued and released deliveries keep theirs.
 func TestFinishUndoesAttemptsWithoutAVerdict(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A failure to save the position is reported once until a save succeeds. Acks still succeed meanwhile.
+// Repeated failures to save the position are reported only once, until a save succeeds. Acks still succeed.
 func TestGroupReportsASaveFailureOnce(t *testing.T) {
 	tracker, err := position.Open(t.TempDir(), "billing", "orders", "")
 	if err != nil {

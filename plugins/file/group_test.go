@@ -134,7 +134,7 @@ func TestStartAppliesOnlyToAGroupWithoutAPosition(t *testing.T) {
 	b.expectDeliveries(b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()}), "4 1")
 }
 
-// A start time in the future still applies after a restart, until a record is newer than that time.
+// A start time in the future still applies after a restart, until the group reads a record newer than that time.
 func TestGroupKeepsAFutureStartTime(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
@@ -242,7 +242,7 @@ func TestGroupSeekDiscardsEarlierDeliveries(t *testing.T) {
 	}
 }
 
-// A group continues from the retry count in a copy that a subscription without a group wrote.
+// If a record already has a retry count header, as a retry copy does, a group counts attempts from that value.
 func TestGroupContinuesTheRetryCountOfACopy(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.publish(servicetest.Message("orders", "a", core.CountHeader, "2"), servicetest.Message("orders", "b", core.CountHeader, "99999999999"), servicetest.Message("orders", "c", core.CountHeader, "x"))

@@ -47,7 +47,7 @@ type harness struct {
 	ctx  context.Context //nolint:containedctx // the test's context
 	conn pluginapi.Conn
 	log  *logtest.Log
-	end  func() []byte // closes the endpoint, once
+	end  func() []byte // closes the endpoint and returns its resume state; safe to call twice
 }
 
 // writerUsage returns the usage of a service that publishes to keys.
@@ -71,7 +71,7 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...fil
 	return resume(t, set, u, nil, opts...)
 }
 
-// resume is like connect, with the resume state of a previous process.
+// resume is like the function connect, but also passes the resume state of a previous process.
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte, opts ...file.Option) (*harness, error) {
 	t.Helper()
 	b := &harness{t: t, log: &logtest.Log{}}
@@ -97,7 +97,7 @@ func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte
 	return b, nil
 }
 
-// open is like connect, but fails the test on an error.
+// open is like the function connect, but fails the test on an error.
 func open(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.Option) *harness {
 	t.Helper()
 	b, err := connect(t, set, u, opts...)

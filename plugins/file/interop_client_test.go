@@ -192,7 +192,7 @@ func checkSameBytes(t *testing.T, interval uint32, endMark bool, entries []write
 	}
 }
 
-// The client's live reader follows longshore's writer.
+// The SeaStreamer client's live reader receives records as longshore writes them.
 func TestClientFollowsOurWriter(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
@@ -229,7 +229,7 @@ func TestClientFollowsOurWriter(t *testing.T) {
 	checkRecords(t, got, entries)
 }
 
-// Longshore's live reader follows the client's writer, which appends again after each end mark.
+// Longshore's live reader follows the SeaStreamer client's writer, even when it appends after an end mark.
 func TestOurReaderFollowsTheClient(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")

@@ -60,7 +60,7 @@ func writeOurs(t *testing.T, path string, o writer.Options, entries ...writer.En
 	return sequences
 }
 
-// readOurs reads with longshore's reader from a start to the end of the file.
+// readOurs uses longshore's reader to read from the given start position to the end of the file.
 func readOurs(t *testing.T, path, pattern string, start reader.Start) ([]interop.Record, []*reader.Problem) {
 	t.Helper()
 	r, err := reader.New(path, reader.Options{})
@@ -94,9 +94,9 @@ func readOurs(t *testing.T, path, pattern string, start reader.Start) ([]interop
 	}
 }
 
-// compareReadersStrict checks the file's layout and that both readers return the same
-// records. It returns them without the priming record. end is the client's expected
-// reason for stopping.
+// compareReadersStrict checks the file's layout, and that longshore and the SeaStreamer client read the same
+// records. It returns those records without the priming record. The argument end is the reason that the client
+// should give for stopping.
 func compareReadersStrict(t *testing.T, path, end string) []interop.Record {
 	t.Helper()
 	theirs, why := interop.Replay(t, path)
@@ -176,7 +176,7 @@ func mixedEntries(seed uint64, n, keys, longest int) []writer.Entry {
 	return entries
 }
 
-// endReason returns the client reader's expected reason for stopping.
+// endReason returns the reason that the SeaStreamer client should give when it stops reading.
 func endReason(endMark bool) string {
 	if endMark {
 		return "eos"

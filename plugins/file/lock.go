@@ -14,7 +14,7 @@ const (
 	lockRetryInterval = 5 * time.Millisecond
 )
 
-// retryWhileLocked calls try repeatedly while it reports that a lock is held, for at
+// retryWhileLocked repeats the callback while it reports that a lock is held, for at
 // most lockWait. It uses at most half of the time that ctx has left, so that the caller
 // can still report who holds the lock.
 func retryWhileLocked(ctx context.Context, try func() (locked bool)) {

@@ -99,9 +99,8 @@ func writePatterned(t *testing.T, path string, n uint64, keys ...string) {
 	b.end()
 }
 
-// readPatterned reads the file with many slow subscriptions, small windows and
-// requeues, until all have caught up. With keep, handlers retain their messages without
-// copying and check them later.
+// readPatterned reads the file with many slow subscriptions, small windows and requeues, until all have
+// caught up. If keep is true, handlers retain their messages without copying, and check them later.
 func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 	log := &logtest.Log{}
 	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))

@@ -30,7 +30,7 @@ func (o *output) publish(ctx context.Context, msgs []pluginapi.Outgoing, done fu
 		return
 	}
 	o.entries = o.entries[:0]
-	var msgIndexes []int // maps entry indexes to msgs indexes; nil until a message is refused
+	var msgIndexes []int // each entry's index in msgs; nil until a message is refused, as they match until then
 	for i := range msgs {
 		if f := checkOutgoing(&msgs[i]); f != nil {
 			if msgIndexes == nil {

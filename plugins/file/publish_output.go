@@ -21,7 +21,7 @@ import (
 type output struct {
 	path          string
 	options       writer.Options
-	copyPublished atomic.Bool // a retry copy was published
+	copyPublished atomic.Bool // set once a retry copy has been published
 
 	sem    chan struct{} // a cancelable mutex that guards the fields below
 	writer *writer.Writer

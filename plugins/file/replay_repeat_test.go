@@ -19,9 +19,9 @@ import (
 
 // growth describes one replay: its handler runs, and the records that are in the file afterwards.
 type growth struct {
-	Runs [4]int // handler runs at attempt 1, 2, 3, and beyond
-	Held [3]int // originals, first copies, second copies
-	Dead int    // dead letters
+	Runs [4]int // numbers of handler runs at attempts 1, 2, 3 and higher
+	Held [3]int // numbers of original records, first retry copies and second retry copies
+	Dead int    // number of dead letters
 }
 
 // Each failed record appends one retry copy, or a dead letter at the attempt limit. Dead letters cause no
@@ -85,7 +85,7 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	}
 }
 
-// Inspect warns about a replay that writes retry copies which the next replay would read again.
+// Inspect warns if a replay appends retry copies that the next replay would read again.
 func TestInspectWarnsOfReplaysThatGrowTheFile(t *testing.T) {
 	for _, tt := range []struct {
 		name  string

@@ -27,7 +27,7 @@ func numbered(n int) (records []string) {
 	return records
 }
 
-// recordTime returns the timestamp of record i of the key "k", in a file that holds the result of numbered.
+// recordTime returns the timestamp of record i of the key "k", in a file of records from the function numbered.
 func recordTime(i int) time.Time { return time.UnixMilli(formattest.CreatedAt + int64(2*i)) }
 
 // With a real host, each start option begins at exactly the right record, and the stream-sequence header
@@ -37,7 +37,7 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		start settings.Start
-		first int // the first record delivered; n+1 means none of the existing records
+		first int // the number of the first record delivered; n+1 if no existing record is delivered
 		fails bool
 	}{
 		{"beginning", settings.Beginning(), 1, false},

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// service is a host with the file plugin, by default as a process.
+// service is a host that runs the file plugin, by default in a separate process.
 type service struct {
 	*servicetest.Service
 	t    *testing.T
@@ -42,7 +42,7 @@ func newService(t *testing.T, set settings.Settings, opts ...host.Option) *servi
 	return newServiceOn(t, host.Plugin{Name: "file", Path: pluginPath(t)}, set, opts...)
 }
 
-// newServiceOn is newService with another plugin.
+// newServiceOn is like newService, but uses the given plugin.
 func newServiceOn(t *testing.T, plugin host.Plugin, set settings.Settings, opts ...host.Option) *service {
 	t.Helper()
 	if set.Path == "" {
@@ -56,7 +56,7 @@ func newServiceOn(t *testing.T, plugin host.Plugin, set settings.Settings, opts 
 	return s
 }
 
-// publishes declares the destination keys for put.
+// publishes creates a publisher for each key, for use by the method put.
 func (s *service) publishes(keys ...string) {
 	for _, k := range keys {
 		s.publishers[k] = host.To[core.Message](s.Host, s.in.To(k))
@@ -68,7 +68,7 @@ func (s *service) read(name string, o settings.Subscription) *host.Subscription 
 	return s.in.Subscription(name, host.Options(o))
 }
 
-// prefetch is like read, with a fixed window of 1024, so that a small file is delivered at once.
+// prefetch declares a subscription with a fixed window of 1024, so that a small file is delivered at once.
 func (s *service) prefetch(name string, o settings.Subscription) *host.Subscription {
 	return s.in.Subscription(name, host.Options(o), host.Window(1024, 0))
 }
@@ -140,13 +140,12 @@ func formatRecord(t *testing.T, r *format.Record) string {
 	return servicetest.Text(string(r.Key), payload, headers)
 }
 
-// copied formats a retry copy as contents does.
+// copied formats a retry copy in the same way as the function contents.
 func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }
 
-// fileWith writes a file with records "key payload" as RustStream does, and
-// returns its path.
+// fileWith writes a file in RustStream's format and returns its path. Each record is given as "key payload".
 func fileWith(t testing.TB, records ...string) string {
 	t.Helper()
 	b := formattest.New(format.DefaultInterval)

@@ -16,17 +16,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// Without a group a file has no acks, so a settlement can only append records.
+// Without a group there are no acks, so the only effect of settling a message is to append records to the file.
 // The tests with a group are in group_host_test.go.
 func TestSettlementWithoutAGroup(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		result     error
-		attempts   int // 0 sets no limit
+		attempts   int // the attempt limit; 0 for no limit
 		deadLetter bool
 		appended   []string
 		runs       []string
-		logged     string // a log code that appears once
+		logged     string // the log code that must appear exactly once
 	}{
 		{name: "ack", runs: []string{"k 1 x"}, logged: "L-UNS"},
 		{name: "drop", result: host.Drop(errors.New("failed")), runs: []string{"k 1 x"}, logged: "L-UNS"},
@@ -132,7 +132,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 	servicetest.Expect(t, "file", s.stop(), "k first", "k x Stream-Sequence=77 a=b", "k x stream-sequence=2 a=b x-ruststream-retry-count=1")
 }
 
-// The original fits in the file, but its copy does not.
+// The original message fits within MaxBytes, but its retry copy does not.
 func TestCopyBeyondMaxBytesIsLoggedAsLost(t *testing.T) {
 	s := newService(t, settings.Settings{MaxBytes: 1024})
 	s.publishes("k")

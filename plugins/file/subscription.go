@@ -72,8 +72,8 @@ func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{capabilitiesOf(s.registration.Name, &s.settings)}
 }
 
-// Receive returns as many records as room allows. It does not prefetch, so the saved
-// position never passes an undelivered record.
+// Receive returns as many records as the given Room allows. It does not prefetch, so the
+// saved position never passes an undelivered record.
 func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	if s.fatalErr != nil {
 		return pluginapi.Batch{}, s.fatalErr

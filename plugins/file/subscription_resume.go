@@ -44,7 +44,7 @@ type resumeState struct {
 	interval   time.Duration // minimum time between saves
 	timer      *time.Timer   // calls runPostponedSave; nil if no save is postponed
 	closed     bool
-	sizeWarned bool // the warning that the state exceeds maxResumeBytes was logged
+	sizeWarned bool // whether the warning about exceeding maxResumeBytes has been logged
 }
 
 // newResumeState decodes the state that the previous plugin process saved.

@@ -40,7 +40,7 @@ func Clock(now func() time.Time) Option {
 // Transport is the stream file transport.
 type Transport struct {
 	now      func() time.Time
-	noNotify bool // set by tests, because waiting for file system notifications stops fake time
+	noNotify bool // makes readers poll; set by tests, because waiting for notifications stops fake time
 }
 
 // New returns the transport.
@@ -68,7 +68,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Seeks:        true,
 		OriginFormat: originFormat,
 		Tools: &pluginapi.Tools{
-			Identity:  []string{"end_with_eos"}, // a CLI tool that wrote the marker would end the service's subscriptions
+			Identity:  []string{"end_with_eos"}, // CLI tools must not inherit this: an end mark would end the service's subscriptions
 			Watches:   []pluginapi.Watch{{}},
 			LocalFile: true,
 		},

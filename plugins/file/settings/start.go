@@ -39,8 +39,8 @@ func Beginning() Start { return Start{kind: StartBeginning} }
 func End() Start { return Start{kind: StartEnd} }
 
 // Sequence starts at record n, inclusive, and requires a subscription to a
-// single key. Both 0 and 1 mean the beginning. One past the last record waits
-// for the next; a higher number is an error.
+// single key. Both 0 and 1 mean the beginning. If n is one past the last record, the
+// subscription waits for the next record. A higher n is an error.
 func Sequence(n uint64) Start { return Start{kind: StartSequence, sequence: n} }
 
 // After starts at the first record that is strictly later than t, in whole

@@ -29,8 +29,8 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-// Every prefix of a record that beacons split returns a ShortError, which asks for more bytes but never
-// for more than the record has.
+// Parsing any prefix of a record that is split by beacons returns a ShortError. The error asks for more bytes,
+// but never for more than the record has.
 func TestTruncatedSplitRecord(t *testing.T) {
 	file := sample(t, "with-beacons.ss")
 	p := Parser{Interval: 1024}
@@ -149,7 +149,7 @@ func TestDamageAroundBeacons(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		in     []byte
-		reason string // empty if the record must parse
+		reason string // the expected reason for the damage; empty if the record must parse
 	}{
 		{"undamaged", sound, ""},
 		{"no markers", build(Beacon{Remaining: 137}), ""},

@@ -67,7 +67,7 @@ type Head struct {
 	Key      string
 	Shard    uint64
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the record's timestamp, in ms since the epoch
 }
 
 // ValidKey reports whether k can be a stream key: 1 to MaxKey letters, digits,

@@ -22,8 +22,8 @@ const (
 
 // Header is the fixed-size block at the start of a stream file.
 type Header struct {
-	Name     string // base name at the time of creation
-	Created  int64  // ms since the epoch
+	Name     string // the file's base name when it was created
+	Created  int64  // the file's creation time, in ms since the epoch
 	Interval uint32 // bytes from one [Beacon] to the next; a positive multiple of IntervalUnit
 }
 

@@ -33,7 +33,7 @@ func read(p *format.Parser, b []byte, off int64) ([]formattest.AddedRecord, erro
 	return out, nil
 }
 
-// written returns the records that read should find in b's file.
+// written returns the records that the function read should find in b's file.
 func written(b *formattest.Builder) []formattest.AddedRecord {
 	var out []formattest.AddedRecord
 	for _, r := range b.Records {

@@ -10,9 +10,9 @@ type Record struct {
 	Key      []byte
 	Shard    uint64
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the record's timestamp, in ms since the epoch
 	Payload  []byte
-	Checksum uint16 // as stored in the file
+	Checksum uint16 // the payload's checksum, as stored in the file
 }
 
 // RecordLen returns the encoded length of a record, not counting any [Beacon] that

@@ -114,7 +114,7 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// reencode appends a record, with the beacons that split it in file.
+// reencode encodes r and appends it to dst, along with the beacons that split r in the original file.
 func reencode(t *testing.T, dst, file []byte, r *Record) []byte {
 	t.Helper()
 	rest := AppendRecord(nil, Head{Key: string(r.Key), Shard: r.Shard, Sequence: r.Sequence, Time: r.Time}, r.Payload)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// linear parses a file record by record. sound is true if the whole file parses.
+// linear parses a file record by record. The result sound reports whether the whole file parsed.
 func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark int64, sound bool) {
 	p := format.Parser{Interval: h.Interval}
 	keys, mark = map[string]index.KeyState{}, -1

@@ -65,7 +65,7 @@ func multiKeyFile(interval uint32, n, payload int, keys ...string) *formattest.B
 	return b
 }
 
-// states returns the expected Keys after a scan of every record.
+// states returns the state of each key that a scan of all records in b should find.
 func states(b *formattest.Builder) map[string]index.KeyState {
 	out := map[string]index.KeyState{}
 	for _, r := range b.Records {

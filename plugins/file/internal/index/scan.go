@@ -23,13 +23,13 @@ type scanner struct {
 	onResync func(format.Beacon)
 
 	damage          *format.DamageError // the first corrupt data skipped since the last complete record
-	endBeforeDamage int64               // value of end when that corrupt data was found
+	endBeforeDamage int64               // the value of s.end when that corrupt data was found
 	resyncBeacons   []format.Beacon     // beacons to pass to onResync at the next complete record
 }
 
-// run scans from start, which must be an offset between two records. parseErr is the
-// *format.ShortError or *format.DamageError for the bytes after the last complete
-// record, or nil if the file ends cleanly. err is an I/O error.
+// run scans from the given offset, which must be between two records. The result parseErr is
+// the *format.ShortError or *format.DamageError for the bytes after the last complete
+// record, or nil if the file ends cleanly. The result err is an I/O error.
 func (s *scanner) run(start int64) (parseErr, err error) {
 	if s.end, err = s.f.skipBeacon(start); err != nil {
 		return nil, err

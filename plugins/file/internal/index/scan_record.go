@@ -14,7 +14,7 @@ var errLargeRecord = errors.New("large record")
 
 // readRecord decodes the record at off and returns its end offset. It skips a large
 // payload. A *format.ShortError means that a plausible record extends past the end of
-// the file. With a *format.DamageError that has Resume set, end is the offset at which
+// the file. With a *format.DamageError that has Resume set, the returned offset is where
 // to resume.
 func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) {
 	f.parser.Spill = f.parser.Spill[:0]
@@ -37,8 +37,8 @@ func (f *file) readRecord(off int64, rec *format.Record) (end int64, err error) 
 
 // readWithoutPayload reads the record at off, except for its payload. It reads the
 // fields before and after the payload, and each [format.Beacon] inside the record.
-// confirmations counts the beacons that agree with the record's length. Errors are the
-// same as for readRecord.
+// The result confirmations is the number of beacons that agree with the record's length.
+// Errors are the same as for readRecord.
 func (f *file) readWithoutPayload(off int64, rec *format.Record) (end int64, confirmations int, err error) {
 	var payload int
 	err = f.parse(off, smallReadSize, func(b []byte) (err error) {

@@ -13,7 +13,7 @@ type SearchResult struct {
 	// Offset is the start of the matching record. Without a match, it is the end of the
 	// last complete record.
 	Offset int64
-	OK     bool // a record matched
+	OK     bool // whether a record matched
 	// Sequence is the sequence of the matching record.
 	Sequence uint64
 	// Last is the key's last sequence if no record matched, or 0 if the key has no
@@ -134,7 +134,7 @@ func (f *file) bisect(compare func(beaconOff int64) (before, ok bool, err error)
 	return format.HeaderSize, nil
 }
 
-// findFirst returns the first record at or after start for which match returns true.
+// findFirst returns the first record at or after the given offset that satisfies the callback.
 func (f *file) findFirst(start int64, match func(rec *format.Record) bool) (SearchResult, error) {
 	var found SearchResult
 	s := scanner{f: f}

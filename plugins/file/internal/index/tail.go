@@ -11,7 +11,7 @@ import (
 // KeyState describes the latest record of a key.
 type KeyState struct {
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the record's timestamp, in ms since the epoch
 	// Checksum is the record's checksum. If the state was read from a [format.Marker],
 	// it is the marker's checksum instead, which covers all the key's records.
 	Checksum uint16
@@ -169,7 +169,7 @@ func (t *Tail) scanToEnd(f *file, start int64, visit func(at int64, rec *format.
 // is usable, off is the end of the header and beaconOff is 0.
 func (f *file) boundaryAfterLastBeacon(limit int64) (off, beaconOff int64, b format.Beacon, err error) {
 	for beaconOff = (limit - 1) / f.interval() * f.interval(); beaconOff > 0; beaconOff -= f.interval() {
-		if beaconOff < f.bufOff && f.interval() < readAhead { // the loop goes backwards, so read ahead in that direction
+		if beaconOff < f.bufOff && f.interval() < readAhead { // the loop goes backwards, so buffer the preceding bytes
 			from := max(0, beaconOff+f.interval()-readAhead)
 			if _, err := f.peek(from, int(beaconOff+f.interval()-from), 0); err != nil {
 				return 0, 0, b, err

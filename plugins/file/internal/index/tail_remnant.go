@@ -17,8 +17,8 @@ const (
 	endSignatureLen = len(format.EndPayload) + format.TailLen
 )
 
-// isRemnant reports whether the bytes from begin to the end of the file are leftovers
-// of overwritten data. Anything shorter than a record also counts as such a remnant.
+// isRemnant reports whether the bytes from the given offset to the end of the file are
+// leftovers of overwritten data. Anything shorter than a record also counts as such a remnant.
 //
 // RustStream writes new records over an end mark (the record that ends a stream)
 // without truncating the file. It also rewrites a [format.Beacon] inside or before the

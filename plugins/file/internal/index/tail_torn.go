@@ -35,7 +35,7 @@ func CheckTail(src io.ReaderAt, size int64, h format.Header, off int64) (*format
 	return f.classifyTail(begin, parseErr)
 }
 
-// classifyTail implements CheckTail for the bytes at begin that caused parseErr.
+// classifyTail implements CheckTail. The bytes at the given offset are those that caused parseErr.
 func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, error) {
 	if remnant, err := f.isRemnant(begin); remnant || err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (f *file) classifyTail(begin int64, parseErr error) (*format.DamageError, e
 var zeros [readAhead]byte
 
 // trailingZerosStart returns the offset at which the file's trailing zeros start. It
-// does not look at bytes before begin.
+// does not look at bytes before the given offset.
 func (f *file) trailingZerosStart(begin int64) (int64, error) {
 	for end := f.size; end > begin; {
 		from := max(begin, end-readAhead)
@@ -91,10 +91,10 @@ func (f *file) trailingZerosStart(begin int64) (int64, error) {
 	return begin, nil
 }
 
-// findCompleteRecord returns the offset of the first complete record that starts after
-// begin and fits before end, or 0 if there is none. After maxBytesToVerify bytes, it
-// returns the current candidate unverified. The end of the file then counts as corrupt
-// and is not truncated.
+// findCompleteRecord returns the offset of the first complete record between the two given
+// offsets, or 0 if there is none. It ignores a record that starts exactly at the first offset.
+// After maxBytesToVerify bytes, it returns the current candidate unverified. The end of the
+// file then counts as corrupt and is not truncated.
 func (f *file) findCompleteRecord(begin, end int64) (int64, error) {
 	region, err := f.peek(begin, int(end-begin), 0)
 	if err != nil {

@@ -42,7 +42,7 @@ func TestFlippedBits(t *testing.T) {
 	note(tr.Settle(acks(es[3], es[12])))
 	refused := 0
 	for at := range d.bytes {
-		// Most of the file is empty. Sample the bytes that are far from any data.
+		// Most of the file is empty, so test only every 256th byte of the empty parts.
 		near := d.bytes[max(at-16, 0):min(at+16, len(d.bytes))]
 		if at%256 != 0 && (slices.Max(near) == 0 || d.bytes[at] == 0 && at > holderOffset) {
 			continue

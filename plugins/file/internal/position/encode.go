@@ -70,8 +70,7 @@ var slotMagic = [4]byte{'l', 's', 'p', 's'}
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // appendEntry encodes an unsettled record: its delivery count and its location p. The
-// location is stored as the difference between p and the previous record's location,
-// from.
+// location is stored relative to the previous record's location, the argument "from".
 func appendEntry(b []byte, from, p Place, count uint32) []byte {
 	head := uint64(count) << 1
 	if p.Created != from.Created {

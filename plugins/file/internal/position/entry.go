@@ -64,8 +64,8 @@ func (l *entryList) replace(old, e *Entry) {
 	old.prev, old.next = nil, nil
 }
 
-// relink points e's predecessor to newNext and e's successor to newPrev. It updates the
-// list's ends if e is first or last.
+// relink makes e's predecessor point to newNext, and e's successor point to newPrev. It
+// updates the list's ends if e is first or last.
 func (l *entryList) relink(e, newNext, newPrev *Entry) {
 	if e.prev != nil {
 		e.prev.next = newNext

@@ -69,8 +69,8 @@ func (m *fakeDisk) Close() error { m.closed = true; return nil }
 // clone returns the disk as another process would find it.
 func (m *fakeDisk) clone() *fakeDisk { return &fakeDisk{bytes: slices.Clone(m.bytes)} }
 
-// torn returns a copy of the disk with only part of the last write. If first is set, it keeps the write's
-// first n bytes; otherwise it keeps the rest.
+// torn returns a copy of the disk with only part of the last write. If first is true, the copy has the first
+// n bytes of that write. Otherwise it has the remaining bytes.
 func (m *fakeDisk) torn(n int, first bool) *fakeDisk {
 	d := m.clone()
 	n = min(n, len(m.last.now))

@@ -20,7 +20,7 @@ type wantState struct {
 
 func (t wantState) clone() wantState { return wantState{counts: maps.Clone(t.counts), next: t.next} }
 
-// model compares a tracker with a wantState across crashes and failed writes.
+// model checks that a Tracker matches the expected state across crashes and failed writes.
 type model struct {
 	records []RecordRef
 	disk    *fakeDisk
@@ -224,8 +224,8 @@ func (m *model) tear(t *rapid.T) {
 	m.checkTornState(t, m.prior, m.kept, m.kept, got)
 }
 
-// checkTornState checks got, the state loaded after interrupted writes. prior was on disk before those writes.
-// first and last are the states that the first and the last write tried to save.
+// checkTornState checks the state that was loaded after a series of interrupted writes. The argument prior is
+// the state before the series. The arguments first and last are what its first and last writes tried to save.
 func (m *model) checkTornState(t *rapid.T, prior, first, last, got wantState) {
 	if got.next != prior.next && got.next != first.next && got.next != last.next {
 		t.Fatalf("next is %d, want %d, %d or %d", got.next, prior.next, first.next, last.next)

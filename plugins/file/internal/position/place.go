@@ -20,7 +20,7 @@ func (p Place) String() string {
 type RecordRef struct {
 	Place
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the record's timestamp, in ms since the epoch
 }
 
 // savedEntry is the stored form of an unsettled record.
@@ -33,6 +33,6 @@ type savedEntry struct {
 type state struct {
 	next      Place     // where reading continues
 	last      RecordRef // the last delivered record
-	hasLast   bool      // last is set
+	hasLast   bool      // whether the field last is valid
 	unsettled []savedEntry
 }

@@ -126,7 +126,7 @@ func (s *store) load() (*state, error) {
 		if err != nil {
 			return nil, ioError("read", s.path, err)
 		}
-		empty = empty && allZero(b) // a power failure can leave zeros instead of the first snapshot
+		empty = empty && allZero(b) // treat zeros as empty: a power failure can leave them instead of the first snapshot
 		found, err := decodeSlot(b)
 		if err != nil {
 			return nil, corruptError(s.path, err.Error())
@@ -191,7 +191,7 @@ func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 	sum = fillSlotHead(b, s.counter+1)
 	if err := s.write(b, to, 0); err != nil {
 		if s.counter == 0 {
-			// Remove a partial first snapshot, or the group would load as corrupt.
+			// Remove a partly written first snapshot, or the next Open would report a corrupt file.
 			err = errors.Join(err, s.disk.Truncate(slotsOffset))
 		}
 		return 0, err

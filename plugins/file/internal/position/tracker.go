@@ -22,20 +22,20 @@ type Tracker struct {
 	store store
 	isNew bool
 
-	stored     state // the position to save, except for its unsettled records, which are in list
+	stored     state // the position to save, without its unsettled records, which are in t.list
 	list       entryList
 	queue      queue
 	slab       slab
 	overflowed bool // MaxUnsettled was exceeded, so stored.next no longer advances
 
-	releasedCount int // number of entries in list that were released without a verdict
+	releasedCount int // number of entries in t.list that were released without a verdict
 
 	needSnapshot      bool     // the next write must store the whole state, not just the changes
 	dirty             bool     // there are unsaved changes
 	readPositionMoved bool     // stored.next changed without a delivery
-	redeliveredIDs    []uint32 // records redelivered but not yet encoded in pending
-	settledIDs        []uint32 // records settled but not yet encoded in pending
-	pending           []byte   // changes encoded but not yet written
+	redeliveredIDs    []uint32 // IDs of redelivered records that are not yet encoded in t.pending
+	settledIDs        []uint32 // IDs of settled records that are not yet encoded in t.pending
+	pending           []byte   // encoded changes that are not yet written
 	lastChecksum      uint32   // checksum of the last change or snapshot
 	nextID            uint32   // Entry.id for the next new record
 	deltaBase         Place    // location of the last encoded record; the next is stored relative to it

@@ -23,7 +23,7 @@ func (e *RecreatedError) Error() string {
 // file is an open, locked position file.
 type file struct {
 	*os.File
-	reopen    func() (*os.File, error) // opens and locks the file now at the path
+	reopen    func() (*os.File, error) // opens and locks whichever file is currently at the path
 	lastCheck time.Time
 }
 

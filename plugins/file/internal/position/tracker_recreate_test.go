@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-// forcePathCheck makes the next write check the path.
+// forcePathCheck makes the tracker's next write check whether the position file was deleted or replaced.
 func forcePathCheck(tr *Tracker) {
 	if f, ok := tr.store.disk.(*file); ok {
 		f.lastCheck = time.Time{}

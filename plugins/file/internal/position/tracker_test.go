@@ -112,7 +112,7 @@ func TestRefundAttempts(t *testing.T) {
 		refundAttempts(t, tr)
 		closeTracker(t, tr)
 	}
-	// A refund does not carry over: closing without RefundAttempts counts the attempts again.
+	// A refund applies only once. If the tracker closes without calling RefundAttempts, its deliveries count as attempts.
 	tr = openTracker(t, folder, "billing", "orders")
 	attempts(tr)
 	closeTracker(t, tr)

@@ -32,7 +32,7 @@ const (
 type Start struct {
 	Kind     StartKind
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the start time, in ms since the epoch
 	At       Place
 }
 
@@ -42,7 +42,7 @@ type Start struct {
 type Record struct {
 	Key      string
 	Sequence uint64
-	Time     int64 // ms since the epoch
+	Time     int64 // the record's timestamp, in ms since the epoch
 	Payload  []byte
 	At       Place
 }

@@ -36,17 +36,17 @@ const (
 type probeResult struct {
 	kind    probeKind
 	chunk   *chunk
-	epoch   uint64   // the [watcher]'s wake count before the read
+	epoch   uint64   // how many times the [watcher] had woken cursors before this read
 	sealed  bool     // a newer file has replaced this one for writing, so it cannot grow
 	off     int64    // probed offset
 	size    int64    // file size at the time of the read
-	problem *Problem // set for foundPartial and foundDamage
+	problem *Problem // describes the bad data; set for foundPartial and foundDamage
 	change  *change
 }
 
 // sharedRead is an in-flight read that all cursors at the same offset share.
 type sharedRead struct {
-	done   chan struct{} // created by the first waiter
+	done   chan struct{} // closed when the read ends; created by the first waiter
 	result probeResult
 	err    error
 }

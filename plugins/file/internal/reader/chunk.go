@@ -17,7 +17,7 @@ type entry struct {
 	payloadAt  uint32 // payload offset in chunk.buf, or joinedFlag plus an index in chunk.joinedPayloads
 	payloadLen uint32
 	key        uint32 // index in chunk.keys
-	next       uint32 // index of the next entry with the same key; 0 = none
+	next       uint32 // index of the next entry with the same key, or 0 if there is none
 }
 
 // joinedFlag is set in entry.payloadAt if the record is stored in pieces, because a
@@ -31,7 +31,7 @@ const entrySize = 40
 // damagedRange is a corrupt part of a chunk that cursors skip, and the problem to
 // report for it.
 type damagedRange struct {
-	at, end uint32 // relative to chunk.off; end is 0 if the range is the whole chunk
+	at, end uint32 // byte range relative to chunk.off; end is 0 if the range is the whole chunk
 	problem *Problem
 }
 
@@ -43,7 +43,7 @@ type chunk struct {
 	entries         []entry
 	buf             []byte
 	pinnedBytes     int      // size of the allocation that buf keeps alive
-	joinedPayloads  [][]byte // payloads that are stored in pieces, reassembled; see joinedFlag
+	joinedPayloads  [][]byte // reassembled payloads of the records that a beacon splits; see joinedFlag
 	keys            []string
 	firstEntryByKey []uint32          // for each element of keys, the index of its first entry
 	keyIndexes      map[string]uint32 // maps a key to its index in keys; nil for maxLinearKeys keys or fewer
@@ -51,8 +51,8 @@ type chunk struct {
 
 	recyclableBuf []byte       // backing array of buf, if it can be recycled
 	loanCount     atomic.Int32 // number of unreleased batches whose payloads point into buf
-	neverRecycle  bool         // Cursor.Read returned a payload in buf, and such payloads are never released
-	evicted       bool         // the chunk was removed from the cache after the only cursor read all of it
+	neverRecycle  bool         // set once Cursor.Read returns a payload in buf, because callers never release those
+	evicted       bool         // set if the chunk was evicted because the only cursor had read all of it
 
 	newer, older *chunk // LRU links, owned by the cache
 
@@ -92,7 +92,7 @@ func (c *chunk) keyIndex(key string) (uint32, bool) {
 	return uint32(k), k >= 0
 }
 
-// search returns the index of the first entry at or after the relative offset at.
+// search returns the index of the first entry at or after the given offset within the chunk.
 func (c *chunk) search(at uint32) int {
 	i, _ := slices.BinarySearchFunc(c.entries, at, func(e entry, at uint32) int { return cmp.Compare(e.at, at) })
 	return i

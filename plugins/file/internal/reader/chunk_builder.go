@@ -95,11 +95,11 @@ func (b *builder) build(s *source, off, next int64, buf []byte, pinnedBytes int)
 	return c
 }
 
-// parseEnd describes where and why parsing stopped. at is the index after the last
-// complete record, and the other fields describe the bytes there.
+// parseEnd describes where and why parsing stopped. The field "at" is the index after the
+// last complete record, and the other fields describe the bytes there.
 type parseEnd struct {
 	at     int
-	need   int // if the record there is incomplete, the minimum number of bytes that it needs
+	need   int // the minimum length of the next record, if it is incomplete
 	damage *format.DamageError
 }
 

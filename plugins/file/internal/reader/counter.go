@@ -17,8 +17,8 @@ const defaultSpanBytes = 2 << 20
 // progress is the part of a cursor's state that a [Counter] reads.
 type progress struct {
 	at    Place
-	after int64 // the cursor skips records up to this time
-	atEnd bool  // the cursor waits for new records, or is a replay that has stopped
+	after int64 // the cursor's start time; it skips records that are not later than this
+	atEnd bool  // true if the cursor waits for new records, or is a replay that has stopped
 }
 
 // shareProgress copies the cursor's position for a Counter, because Next holds c.mu while it waits.
@@ -47,10 +47,10 @@ type Counter struct {
 
 // countedFile holds the counts for the unread part of one file.
 type countedFile struct {
-	// src is private, so that counting does not affect how cursors detect changes. It borrows the
-	// shared source's open file during a count.
+	// src is the counter's own source, so that counting does not affect how cursors detect changes.
+	// It borrows the shared source's open file during a count.
 	src   source
-	spans []span // adjacent, in file order
+	spans []span // adjacent ranges of the file with their counts, in file order
 }
 
 // span is a range of a file, and the number of matching records in it.
@@ -97,7 +97,7 @@ func (k *Counter) Unread(ctx context.Context) (int, error) {
 	return total, nil
 }
 
-// countFile counts the records of s from off on. It also opens the next file, if there is one.
+// countFile counts the records of s that start at or after off. It also opens the next file, if any.
 func (k *Counter) countFile(ctx context.Context, s *source, off int64) (n int, next *source, err error) {
 	r := k.cursor.r
 	sealed, _, err := r.checkSealed(s, forceRead) // check before counting, so that a rotated file's last records are included
@@ -120,7 +120,7 @@ func (k *Counter) countFile(ctx context.Context, s *source, off int64) (n int, n
 		n += sp.records
 	}
 	if sealed {
-		next, _, err = r.openSuccessor(s, off) // the cursor reports the problems
+		next, _, err = r.openSuccessor(s, off) // ignore any problems, because the cursor reports them itself
 	}
 	return n, next, err
 }
@@ -181,7 +181,7 @@ func (k *Counter) extend(ctx context.Context, f *countedFile, sp *span, limit in
 	return false, nil
 }
 
-// addChunk extends sp over ch, or up to the first of its records that ends at or after limit.
+// addChunk adds the records of ch to sp. It stops after the first record that ends at or after limit.
 func (k *Counter) addChunk(sp *span, ch *chunk, limit int64) {
 	for i := range ch.entries {
 		e := &ch.entries[i]

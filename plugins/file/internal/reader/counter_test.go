@@ -102,7 +102,7 @@ func TestCounterReadsRecordsOnceAndCachesNothing(t *testing.T) {
 	}
 }
 
-// endsAfter is a context that ends once it has been checked a number of times.
+// endsAfter is a context that reports cancellation after a set number of checks.
 type endsAfter struct {
 	context.Context //nolint:containedctx // the type wraps a context
 	checks          int

@@ -29,7 +29,7 @@ type Cursor struct {
 	off              int64   // offset in src at which reading continues; never inside a record
 	created          int64   // creation time of src, or of the previous file if src is nil
 	filter           startFilter
-	paused           bool  // a replay has reached the end of the stream and waits for Resume or Seek
+	paused           bool  // true if a replay has reached the end of the stream and waits for Resume or Seek
 	reportedEndAt    int64 // offset of the end-of-stream record that was already reported, or -1
 	reportedDamageAt int64 // offset of the corrupt data that was already reported, or -1
 	tailWait         tailWait
@@ -58,10 +58,10 @@ type missingWait struct {
 
 // startFilter skips the records before a cursor's start position.
 type startFilter struct {
-	sequence  uint64 // minimum sequence
-	time      int64  // if hasTime is set, records must be later than this
+	sequence  uint64 // the lowest sequence to deliver
+	time      int64  // if hasTime is set, only records later than this are delivered
 	hasTime   bool
-	minOffset int64 // minimum offset; applies to only one file
+	minOffset int64 // the lowest offset to deliver, in the one file that f.created identifies
 	created   int64 // creation time of the file that minOffset applies to
 }
 

@@ -93,8 +93,8 @@ func (r *Reader) resumeAfterTruncation(s *source) (startPoint, error) {
 }
 
 // hasSamePrefix reports whether a truncated file still has its earlier contents. s is
-// the file as it was opened earlier, and current is the same path opened again. Both
-// must be the same file, and its bytes must match the last cached [chunk] of s that
+// the file as it was opened earlier, and the other argument is the same path opened again.
+// Both must be the same file, and its bytes must match the last cached [chunk] of s that
 // starts before the new end.
 func (r *Reader) hasSamePrefix(s, current *source) (bool, error) {
 	if current.key() != s.key() {

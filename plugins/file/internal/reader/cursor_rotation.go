@@ -202,7 +202,7 @@ func (r *Reader) openListedSegment(seg segment.Segment) (*source, error) {
 	return s, err
 }
 
-// segmentsFrom returns the segments of list whose number is at least number.
+// segmentsFrom returns the segments in list that have the given number or a higher one.
 func segmentsFrom(list []segment.Segment, number uint64) []segment.Segment {
 	for i, seg := range list {
 		if seg.Number >= number {
@@ -212,8 +212,8 @@ func segmentsFrom(list []segment.Segment, number uint64) []segment.Segment {
 	return nil
 }
 
-// goneProblem returns the Problem for count consecutive rotated files that are missing.
-// The oldest of them has the number given in first.
+// goneProblem returns the Problem for a run of consecutive rotated files that are missing,
+// given the number of the oldest one and how many there are.
 func goneProblem(path string, first, count uint64) *Problem {
 	return &Problem{
 		Kind: Gone, Path: segment.RotatedPath(path, first),

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// rotate rotates the active file and creates a new one that continues its sequences.
+// rotate rotates the active file, and creates a new one whose sequence numbers continue from the old file.
 func rotate(t testing.TB, s *stream, path string, number uint64) *stream {
 	t.Helper()
 	n := newStream(s.header.Interval, s.header.Created+1000)
@@ -74,7 +74,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// If rotated files are deleted before a cursor reads them, it reports them once and continues with the next.
+// If rotated files are deleted before a cursor reads them, the cursor reports the loss once and moves on.
 func TestCursorReportsDeletedRotatedFiles(t *testing.T) {
 	s := newStream(1024, created)
 	path := pathOf(t)

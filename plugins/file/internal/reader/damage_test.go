@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// without returns the numbers from 1 to n, except those from lost to upTo.
+// without returns the numbers from 1 to n, except those in the range [lost, upTo].
 func without(n, lost, upTo uint64) []uint64 {
 	return slices.DeleteFunc(numbers(1, n), func(i uint64) bool { return lost <= i && i <= upTo })
 }
@@ -140,7 +140,7 @@ func TestTornTail(t *testing.T) {
 		if len(g.problems) != 1 || g.problems[0].Kind != TornTail || g.problems[0].Skipped != int64(cut)-g.problems[0].Offset {
 			t.Errorf("cut at %d: problems %v, want a torn tail", cut, g.problems)
 		}
-		// The writer starts again, cuts the tail off and appends.
+		// Simulate a restarted writer, which truncates the torn tail and then appends.
 		if err := os.Truncate(path, s.starts[19]); err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// created is the creation time of the first file of a test.
+// created is the creation time of each test's first file, in Unix milliseconds.
 const created = 1_700_000_000_000
 
 // stream builds the contents of a test file.
@@ -143,7 +143,7 @@ func (g *got) add(b Batch) {
 	g.ended = g.ended || b.Ended
 }
 
-// readUntil reads until enough returns true.
+// readUntil reads from c until the callback returns true.
 func readUntil(t testing.TB, c *Cursor, enough func(*got) bool) got {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)

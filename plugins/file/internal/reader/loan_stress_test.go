@@ -108,7 +108,7 @@ func TestLentMemoryUnderLoad(t *testing.T) {
 	}
 }
 
-// readRandomly moves through a replay, and lends, releases or keeps each batch.
+// readRandomly replays the file with random seeks. It lends, releases or keeps each batch at random.
 func readRandomly(t *testing.T, r *Reader, name string, starts []int64, back chan<- lentBatch) {
 	c := cursor(t, r, name, Start{}, true)
 	defer c.Close()

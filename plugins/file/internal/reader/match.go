@@ -11,7 +11,7 @@ import (
 // Match selects the keys that a cursor delivers.
 type Match struct {
 	text   string
-	prefix bool // text is a key prefix, without the "*"
+	prefix bool // true if m.text is a key prefix, stored without the "*"
 }
 
 // Pattern parses a subscription name: a key, a prefix followed by "*", or "*" alone. A

@@ -80,7 +80,7 @@ type PositionError struct {
 	Path     string
 	Key      string // the subscription's key or pattern
 	Sequence uint64 // requested sequence, or 0 if a Place was requested
-	Last     uint64 // the newest sequence of the key; 0 = none
+	Last     uint64 // the key's latest sequence, or 0 if it has no records
 	Offset   int64  // requested offset, if a [Place] was requested
 	Size     int64  // size of the file, if a [Place] was requested
 	Reason   string // if set, replaces the default explanation

@@ -77,7 +77,8 @@ type Reader struct {
 	watcher   *watcher
 	cache     cache
 	slab      slab
-	// reading limits concurrent reads. Each can use several MiB, and more than one per CPU gains little.
+	// reading is a semaphore that limits concurrent file reads. Each read can use several MiB, and more than
+	// one per CPU gains little.
 	reading chan struct{}
 
 	tailGrace   time.Duration // the constant tailGrace, unless a test overrides it

@@ -103,7 +103,7 @@ func TestReplayBytes(t *testing.T) {
 	check(t, got{records: readReplay(t, cur).records}, 100, numbers(4, 50))
 }
 
-// A replay sets CaughtUp on the batch with its last records, so it never reads records that their handlers append.
+// CaughtUp arrives in the same batch as a replay's last records. Records appended after that are not read.
 func TestCaughtUpWithTheLastRecords(t *testing.T) {
 	t.Parallel()
 	for _, marked := range []bool{false, true} {

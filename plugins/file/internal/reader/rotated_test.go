@@ -69,8 +69,8 @@ func TestRotatedFilesThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// Deleting all rotated files changes the active file's number. A slow cursor must still continue in that file,
-// which another cursor opened under its old number.
+// Deleting all rotated files changes the active file's number. A slow cursor must still continue into the active
+// file, even though another cursor has that file open under the old number.
 func TestAllRotatedFilesRemoved(t *testing.T) {
 	t.Parallel()
 	path := writeRotatedFiles(t)

@@ -37,13 +37,13 @@ type source struct {
 	size           int64       // file size at the last read
 	lastProbe      probeResult // the latest read that returned no chunk, usually because the file ended
 	sealed         bool        // the writer has moved on to a newer file, so this one cannot grow
-	missing        bool        // at the last check, no file existed at the stream's path
+	missing        bool        // true if no file existed at the stream's path at the last check
 	nextCheckEpoch uint64      // Reader.checkSealed reuses its result until the watcher reaches this epoch
 
 	mu               sync.Mutex
 	anchor           anchor
 	partial          partialRecord
-	readSizeHalvings int // reads take Reader.chunkSize bytes, halved this many times
+	readSizeHalvings int // how many times Reader.chunkSize is halved to get the size of a read
 }
 
 // anchor holds the first bytes of the record with the highest offset read so far. If

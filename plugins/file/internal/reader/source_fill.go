@@ -158,9 +158,9 @@ func (s *source) read(off, n int64) ([]byte, error) {
 	return buf[:got], nil
 }
 
-// classifyStop fills in result when parsing stopped before the first record, either at
-// the end-of-stream record or at corrupt data. If the corrupt data can be skipped,
-// result gets a chunk that covers it and has no records.
+// classifyStop fills in the probe's result when parsing stopped before the first record,
+// either at the end-of-stream record or at corrupt data. If the corrupt data can be skipped,
+// the result gets a chunk that covers it and has no records.
 func (s *source) classifyStop(result *probeResult, stop parseEnd, buf []byte, off, size int64) error {
 	if stop.damage == nil {
 		result.kind = foundEndMark
@@ -194,7 +194,7 @@ func (s *source) resync(damageOff, size int64) (int64, error) {
 	longest := min(interval, maxBeaconLen)
 	var buf []byte // one read can cover several beacons if they are close together
 	var from int64
-	n := longest // start small, because the first beacon is usually valid
+	n := longest // start with a small read, because the first beacon is usually valid
 	for beaconOff := format.NextBeaconOffset(damageOff+1, s.header.Interval); beaconOff < size; beaconOff += interval {
 		if rest := from + int64(len(buf)) - beaconOff; rest < min(longest, size-beaconOff) {
 			var err error

@@ -26,7 +26,7 @@ type search struct {
 // be searched.
 type searchFunc func(s *source, size int64) (index.SearchResult, bool, error)
 
-// run calls find for each of the stream's files, newest first, until find returns true.
+// run calls the search function for each of the stream's files, newest first, until it returns true.
 func (sr *search) run(find searchFunc) error {
 	s, err := sr.r.openActive()
 	if err != nil {

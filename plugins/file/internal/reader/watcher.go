@@ -34,9 +34,9 @@ const wakeDelayPerWaiter = 5 * time.Microsecond
 // wakes, and the current count is called the epoch. A cursor notes the epoch before it
 // reads the file and then waits for a later epoch, so it cannot miss a change.
 type watcher struct {
-	fileName, rotatedPrefix string // for example, "orders.ss" and "orders."
+	fileName, rotatedPrefix string // the active file's name and the prefix of rotated files: "orders.ss" and "orders."
 	notify                  *fsnotify.Watcher
-	minInterval             time.Duration // bounds of the polling interval
+	minInterval             time.Duration // the shortest polling interval
 	maxInterval             time.Duration
 	log                     *slog.Logger
 	stop                    chan struct{}
@@ -174,8 +174,8 @@ func (w *watcher) epoch() uint64 {
 	return w.wakeCount
 }
 
-// requestWake asks the watcher's goroutine to wake the waiting cursors. It can delay
-// that as described at wakeDelayPerWaiter.
+// requestWake asks the watcher's goroutine to wake the waiting cursors. The goroutine may
+// delay the wake; see wakeDelayPerWaiter.
 func (w *watcher) requestWake() {
 	monitor.Signal(w.wakeRequests)
 }

@@ -196,7 +196,7 @@ func (l *Lock) stillAtPath() (bool, error) {
 func (l *Lock) Unlock() error {
 	atPath, err := l.stillAtPath()
 	if atPath {
-		err = os.Remove(l.path) // remove before unlocking, so that a process that has already opened this file retries with a new one
+		err = os.Remove(l.path) // remove the file before unlocking, so that a process that already opened it retries with a new file
 	}
 	if err := errors.Join(err, l.file.Close()); err != nil {
 		return fmt.Errorf("unlock: %w", err)

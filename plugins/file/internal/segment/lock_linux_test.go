@@ -34,7 +34,7 @@ func asNobody(t *testing.T, f func()) {
 	<-done
 }
 
-// If another user's lock file is readable, the error names the holder. Otherwise it is a permission error.
+// If another user's lock file is readable, the error names the lock's holder. Otherwise a permission error results.
 func TestAnotherUsersLockIsRefusedByName(t *testing.T) {
 	dir := folder(t)
 	for _, d := range []string{dir, filepath.Dir(dir)} {

@@ -23,7 +23,7 @@ import (
 	"strings"
 )
 
-// minDigits is the zero-padded width of segment numbers, so that names sort.
+// minDigits is the zero-padded width of segment numbers, so that file names sort in order.
 const minDigits = 6
 
 // MaxNumber is the highest number that a rotated file can have.
@@ -31,7 +31,7 @@ const MaxNumber = 1<<63 - 1
 
 // Segment identifies one file of a stream.
 type Segment struct {
-	Number uint64 // order in the stream, from 1; the file being written has the highest rotated number plus 1
+	Number uint64 // the file's position in the stream, from 1; the active file follows the last rotated one
 	Path   string
 	Active bool
 }

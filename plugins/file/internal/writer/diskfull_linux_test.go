@@ -13,8 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-// fullDisk limits space with a small file system. If mounting is not allowed, it limits
-// the file size instead.
+// fullDisk mounts a small file system. If mounting is not allowed, it limits the file size instead.
 func fullDisk(t *testing.T) limitedDir {
 	t.Helper()
 	dir := folder(t)

@@ -28,7 +28,7 @@ type limitedDir struct {
 	makeRoom func()
 }
 
-// subprocessEnv is set for a process that runs one test.
+// subprocessEnv is the environment variable that marks a subprocess started by runInSubprocess.
 const subprocessEnv = "WRITER_TEST_ALONE"
 
 // runInSubprocess reruns the test in its own process, because resource limits would
@@ -114,7 +114,7 @@ func TestWriterRecoversFromAFullDisk(t *testing.T) {
 						room.makeRoom()
 					}
 					batch := plain(fmt.Sprint("key.", n%7), strings.Repeat("x", 37*n%1500), "y")
-					for i := range 40 { // new keys, which must be forgotten if their write fails
+					for i := range 40 { // add new keys, which the writer must forget if the write fails
 						batch = append(batch, plain(fmt.Sprintf("only.%d.%d", n, i), strings.Repeat("z", 53*i))...)
 					}
 					got, errs := try(w, batch)

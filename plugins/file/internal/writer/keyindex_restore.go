@@ -80,7 +80,7 @@ func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*key
 		if fi, err := f.Stat(); err == nil && f.Header.Created == ix.created {
 			fits = ix.matches(&countingReader{ctx: ctx, src: f, count: &w.bytesRead}, fi.Size())
 		}
-		_ = f.Close() // it was only read
+		_ = f.Close() // ignore a failure to close a file that was only read
 		if fits {
 			return ix, i
 		}
@@ -88,7 +88,7 @@ func (w *Writer) findKeyIndex(ctx context.Context, active *countingReader) (*key
 	return nil, 0
 }
 
-// matches reports whether f still has the bytes that the index was saved for.
+// matches reports whether f still has the contents that it had when the index was saved.
 func (ix *keyIndex) matches(f *countingReader, end int64) bool {
 	if ix.offset > end {
 		return false

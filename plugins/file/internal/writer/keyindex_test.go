@@ -80,7 +80,7 @@ func FuzzSideFile(f *testing.F) {
 	f.Add(exampleKeyIndex().encode()[:len(exampleKeyIndex().encode())-keyIndexTailLen])
 	f.Add((&keyIndex{offset: 128}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// Parse the input unchanged, and with a valid checksum so that parsing gets past the checksum test.
+		// Parse the input as it is, then again with a valid checksum appended, so that the code after that check runs.
 		for _, in := range [][]byte{b, binary.BigEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli))} {
 			s, err := parseKeyIndex(in)
 			if err != nil {

@@ -15,7 +15,7 @@ import (
 type key struct {
 	name            string
 	sequence        uint64 // latest sequence in any of the stream's files
-	time            int64  // highest record timestamp
+	time            int64  // the highest timestamp of the key's records
 	lastChecksum    uint16 // checksum of the latest record, if known
 	runningChecksum uint16 // checksum over the checksums of the key's records in the current file; see [format.Marker]
 	inActiveFile    bool   // the key has records in the file being written

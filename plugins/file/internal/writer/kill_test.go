@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// childTask is set for processes that write until they are killed.
+// childTask is the environment variable that passes a task to a child process.
 const childTask = "WRITER_TEST_TASK"
 
 // task configures a child process that writes until it is killed.

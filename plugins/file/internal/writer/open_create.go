@@ -126,7 +126,7 @@ func (w *Writer) recoverInterrupted() error {
 	}
 	ix, err := readKeyIndex(w.path + keyIndexSuffix)
 	if err != nil || ix.created != created || ix.prevCreated != old || ix.prevSize != fi.Size() {
-		return w.removeNextFile() // the file at w.path has changed since, or the .keys file is not from this rotation
+		return w.removeNextFile() // roll back: the file at w.path has changed, or the .keys file is not from this rotation
 	}
 	list, err := segment.List(w.path)
 	if err != nil {

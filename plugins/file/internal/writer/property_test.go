@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// machine is the state machine for a path and its expected contents.
+// machine is a rapid state machine that drives a writer and tracks the records that its files should hold.
 type machine struct {
 	t    *rapid.T
 	path string
@@ -84,7 +84,7 @@ func (m *machine) Kill(*rapid.T) {
 	for _, e := range m.batch()[:1] {
 		m.w.block.appendRecord(m.w.table, e.Key, nil, e.Payload, len(e.Payload), false, m.now.UnixMilli())
 	}
-	length := format.RecordLen(m.w.table.undo[0].name, 0) // a lower bound of the record's length, so that the write is always torn
+	length := format.RecordLen(m.w.table.undo[0].name, 0) // at most the record's real length, so that the write is always torn
 	part := rapid.IntRange(0, length-1).Draw(m.t, "part")
 	if _, err := m.w.file.Write(m.w.block.bytes[:part]); err != nil {
 		m.t.Fatal(err)

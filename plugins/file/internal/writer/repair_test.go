@@ -34,8 +34,8 @@ func fileWithBeacons() *formattest.Builder {
 	return b
 }
 
-// completeRecords returns the records that fit within a file length, and the end of the
-// last one.
+// completeRecords returns the records that fit in the first size bytes of the file, and the end offset of
+// the last such record.
 func completeRecords(b *formattest.Builder, size int) (list []parsed, end int64) {
 	end = format.HeaderSize
 	for _, r := range b.Records {

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// rotationDue reports whether to rotate before writing the next record. end is the size
+// rotationDue reports whether to rotate before writing the next record, given the size
 // that the file would have with that record. A file without messages is never rotated.
 func (w *Writer) rotationDue(end int64, now time.Time) bool {
 	if w.block.off+int64(len(w.block.bytes)) <= initialSize {
@@ -93,7 +93,7 @@ func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error)
 	}
 	prime.sequence, prime.time, prime.inActiveFile = prime.sequence+1, now.UnixMilli(), true
 	prime.lastChecksum = format.Checksum([]byte(primePayload))
-	ix.keys = append(ix.keys, prime) // overrides an earlier entry for the same key
+	ix.keys = append(ix.keys, prime) // this overrides any earlier entry for the priming key
 	next := w.path + nextFileSuffix
 	if _, leftover, err := w.inspectNextFile(); err != nil {
 		return nil, nil, err

@@ -19,7 +19,7 @@ const maxPending = 1 << 16
 // covers all writes that finished before it started.
 type syncer struct {
 	path     string
-	interval time.Duration // time between syncs; 0 = sync after every write
+	interval time.Duration // time between syncs, or 0 to sync after every write
 	syncFile func(*os.File) error
 
 	mu          sync.Mutex
@@ -53,8 +53,8 @@ func newSyncer(path string, f *segment.File, every time.Duration) *syncer {
 	return s
 }
 
-// noteWrite tells the syncer about a finished write. The next sync calls done for each
-// of the given records.
+// noteWrite tells the syncer about a finished write. The next sync calls the callback for
+// each of the given records.
 func (s *syncer) noteWrite(records []pendingRecord, done Done) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

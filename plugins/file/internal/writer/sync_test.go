@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-// syncGate lets a test control when a sync finishes, and its result.
+// syncGate lets a test decide when each sync finishes and what it returns.
 type syncGate struct {
 	began chan struct{}
 	end   chan error
@@ -56,7 +56,7 @@ func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 	}
 	w.Append(plain("a", "1"), count)
 	<-h.began
-	for range 10 { // these are written while the first sync runs
+	for range 10 { // these records are written while the first sync runs
 		w.Append(plain("a", "2", "3"), count)
 	}
 	if got := len(messages(parse(t, path))); got != 21 {
@@ -66,7 +66,7 @@ func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 		t.Errorf("%d are confirmed before any sync ended", got)
 	}
 	h.end <- nil
-	<-h.began // a single second sync covers the other 20 records
+	<-h.began // one more sync covers all 20 remaining records
 	if got := confirmed.Load(); got != 1 {
 		t.Errorf("%d are confirmed after the first sync", got)
 	}

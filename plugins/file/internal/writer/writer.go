@@ -56,9 +56,9 @@ type Done = func(i int, sequence uint64, err error)
 // Writer appends to one path. Append and Close must not be called concurrently.
 type Writer struct {
 	opts   Options
-	path   string // absolute, with symbolic links resolved
+	path   string // the stream's absolute path, with symbolic links resolved
 	lock   *segment.Lock
-	syncer *syncer // nil with SyncNone
+	syncer *syncer // syncs the file in the background; nil with SyncNone
 
 	file          *segment.File
 	size          int64 // expected file size
@@ -300,7 +300,7 @@ func (w *Writer) close(stopErr error) error {
 		}
 		errs = append(errs, w.writeEndMark())
 	}
-	// Nothing more is written, so the next writer need not wait for a slow disk.
+	// Unlock before the final sync, so that the next writer need not wait for a slow disk.
 	errs = append(errs, w.lock.Unlock())
 	if w.syncer != nil {
 		errs = append(errs, w.syncer.stop())
