@@ -18,7 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// The service takes over another program's consumer group, then hands partitions back with its offsets committed.
+// The service takes over another program's consumer group. When that program returns, the service commits its
+// offsets before it gives partitions back.
 func TestAGroupOfAnotherProgramIsJoinedAndHandedBack(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -30,7 +31,8 @@ func TestAGroupOfAnotherProgramIsJoinedAndHandedBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := setup(t, 2)
-			// joinOther adds the other program's consumer. The channel gets the committed offset of its first partition.
+			// joinOther adds the other program's consumer. The channel receives the committed offset of the first
+			// partition that this consumer is assigned.
 			joinOther := func() (*kgo.Client, <-chan int64) {
 				found := make(chan int64, 1)
 				assigned := func(_ context.Context, _ *kgo.Client, gained map[string][]int32) {

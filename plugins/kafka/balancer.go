@@ -19,7 +19,7 @@ func balancers(eager bool) []kgo.GroupBalancer {
 	return []kgo.GroupBalancer{eagerly{kgo.CooperativeStickyBalancer()}, kgo.RangeBalancer(), kgo.RoundRobinBalancer(), kgo.StickyBalancer()}
 }
 
-// eagerly makes the client give up all its partitions before a join, whatever the assignor.
+// eagerly wraps an assignor so that the client gives up all its partitions before each join.
 type eagerly struct{ kgo.GroupBalancer }
 
 func (eagerly) IsCooperative() bool { return false }

@@ -17,7 +17,7 @@ import (
 // brokerList is the parsed brokers setting.
 type brokerList struct {
 	addresses []string
-	protocol  string // the security protocol before the addresses, such as SASL_SSL; empty if they have none
+	protocol  string // the protocol prefix of the addresses, such as SASL_SSL; empty if they have none
 }
 
 // parseBrokers parses the brokers setting. Its error does not quote the value, which could hold a

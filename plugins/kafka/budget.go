@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// minFetchTarget and maxFetchTarget are the range of budget.target.
+	// minFetchTarget and maxFetchTarget are the lower and upper bounds of budget.target.
 	minFetchTarget = 512 << 10
 	maxFetchTarget = 4 << 20
 	// fetchLimit is how many bytes of records the client may buffer before decompression stops.
@@ -35,7 +35,7 @@ type budget struct {
 	decompressor kgo.Decompressor
 
 	// These are used only by the goroutine that polls.
-	target     int64 // how much memory the buffered records should take, and the limit of fetchBytes
+	target     int64 // the desired memory use of the buffered records; also caps fetchBytes
 	fetchBytes int64 // the size limit of one fetch
 
 	// These count the bytes of the batches read since the last poll.
@@ -69,8 +69,8 @@ func (b *budget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo
 	}
 }
 
-// adapt keeps fetches small unless that limits the rate, as it does with a fast handler or a distant
-// broker. The consumer is starved if it had to wait for a fetch although the broker had a backlog.
+// adapt adjusts b.target, which stays small unless small fetches limit throughput. The argument starved
+// is true if the consumer had to wait for a fetch although the broker had a backlog.
 func (b *budget) adapt(starved bool) {
 	if starved {
 		b.target = min(b.target+b.target/4, maxFetchTarget)
@@ -87,7 +87,7 @@ func (b *budget) polled(client *kgo.Client) {
 	case inMemory > b.target:
 		b.fetchBytes = max(min(b.fetchBytes, compressed)*b.target/inMemory, minFetchBytes)
 	case inMemory > 0 && inMemory < b.target*2/3:
-		// Grow slowly, because the next fetch is already on its way and cannot show the effect.
+		// Grow slowly, because the next fetch is already in flight with the old size.
 		b.fetchBytes = min(b.fetchBytes+b.fetchBytes/4, b.target)
 	}
 	client.UpdateFetchMaxBytes(int32(b.fetchBytes), int32(b.fetchBytes/partitionsPerFetch))

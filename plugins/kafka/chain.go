@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// link is a record's position in a chain of ordered publishes, or zero. See [pluginapi.Outgoing].
+// link is a record's position in a chain of ordered publishes, or zero if it is in none. See [pluginapi.Outgoing].
 //
 // Idempotent writes keep a partition's order only among the records that the client has buffered: if one
 // fails, so do the later ones. Links extend that guarantee to records that are published afterwards.
@@ -32,7 +32,7 @@ func (d *destination) breaksChain(p publish) bool {
 	return false
 }
 
-// refuseChained refuses the chained records for which broken returns true, and returns all others.
+// refuseChained refuses each chained record for which the callback returns true, and returns all other records.
 func refuseChained(round []publish, broken func(publish) bool) []publish {
 	return slices.DeleteFunc(round, func(p publish) bool {
 		if !p.chained() || !broken(p) {
@@ -71,7 +71,7 @@ func (g *responseGate) produce(ctx context.Context, client *kgo.Client, records 
 		client.Produce(ctx, r, collect)
 	}
 	g.buffering.Unlock()
-	_ = client.Flush(waiting) // sends at once; fails only if other topics still have records
+	_ = client.Flush(waiting) // send without lingering; Flush fails only if other topics still have records
 	<-waiting.Done()
 	return results
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // FindDestination implements [pluginapi.DestinationFinder]. The broker's auto.create.topics.enable
-// does not matter, because this transport never asks for it.
+// does not matter, because this transport's requests never allow automatic topic creation.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if s.settings.AutoCreate {
 		return nil

@@ -151,7 +151,8 @@ func (m *member) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	}
 	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
 	ends, endsErr := m.highWatermarks(ctx)
-	// Look up the readable offsets last, so that records which arrive meanwhile do not count as blocked.
+	// Look up the readable offsets last. Otherwise records that arrive between the lookups would appear to be
+	// blocked by an open transaction.
 	readable, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
 	var lag, blocked int64
 	for id, end := range ends {

@@ -32,12 +32,12 @@ type consumer struct {
 	topicSum uint32 // checksum of the topic's ID and name, stored in positions
 	client   *kgo.Client
 
-	// These are used only by fetch.
+	// These fields are used only by the method fetch.
 	budget     *budget
 	paused     []int32              // the partitions that the client does not fetch
-	checkedAt  time.Time            // when the client was last polled, or paused was updated
-	shares     []share              // scratch space
-	deliveries []pluginapi.Delivery // scratch space
+	checkedAt  time.Time            // when the client was last polled or the paused list was last updated
+	shares     []share              // reusable buffer that the method divide fills
+	deliveries []pluginapi.Delivery // reusable buffer that the method convert fills
 
 	// ownership is held during a commit, a seek and the last step of a revoke. It ensures that a
 	// partition is not given up while its offset is being committed. Lock it before mu.
@@ -46,7 +46,7 @@ type consumer struct {
 	// partitions holds the partitions that this consumer owns.
 	partitions  map[int32]*partition
 	queuedBytes int           // memory used by the records in the partitions' queues
-	commitErr   error         // set while commits keep failing
+	commitErr   error         // the commit error, while commits keep failing; otherwise nil
 	fetching    *runningFetch // the latest call of fetch, or nil
 	progress    chan struct{} // signaled when there may be something to commit
 }
@@ -101,8 +101,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 	return c.session.newClient(ctx, append(options, c.budget.options()...)...)
 }
 
-// addPartitions makes a temporary subscription read all n partitions of the topic. first gives the
-// start of each partition that is added.
+// addPartitions makes a temporary subscription read all n partitions of the topic. Each added partition
+// starts at its position in the argument first.
 func (c *consumer) addPartitions(n int, first starts) {
 	c.ownership.Lock()
 	defer c.ownership.Unlock()

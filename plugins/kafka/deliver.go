@@ -39,9 +39,9 @@ func (c *consumer) deliver(room int) {
 	c.deliveries = c.deliveries[:0]
 }
 
-// divide fills c.shares with the records to deliver. The free slots (room) go to the partitions with the
-// fewest unacked deliveries, so that one busy key cannot fill the host's window while other partitions have
-// records. The caller must hold c.mu.
+// divide fills c.shares with the records to deliver. It gives the free slots in the host's window to the
+// partitions with the fewest unacked deliveries, so that one busy key cannot fill the window while other
+// partitions have records. The caller must hold c.mu.
 func (c *consumer) divide(room int) {
 	for _, p := range c.partitions {
 		if len(p.queue) > 0 {
@@ -64,8 +64,8 @@ func (c *consumer) divide(room int) {
 	}
 }
 
-// fillLevel spreads room new deliveries over the least busy partitions to even them out, and returns how many
-// unacked deliveries each of those then has. shares must be sorted by their number of unacked deliveries.
+// fillLevel spreads new deliveries evenly over the least busy partitions, and returns the resulting number of
+// unacked deliveries on each. room is the number to spread. shares must be sorted by unacked deliveries.
 func fillLevel(shares []share, room int) (level int) {
 	total := room
 	for i, s := range shares {
@@ -128,7 +128,7 @@ type pace struct {
 	ahead int64
 }
 
-// readAhead estimates how many deliveries are acked per readAheadTime. acked is the total so far.
+// readAhead estimates how many deliveries are acked per readAheadTime, given the partition's total ack count.
 func (p *pace) readAhead(now time.Time, acked int64) int {
 	if elapsed := now.Sub(p.since); elapsed >= readAheadTime {
 		fit := (acked - p.acked) * int64(readAheadTime) / int64(elapsed)

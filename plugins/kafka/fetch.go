@@ -23,8 +23,8 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// refillInterval is the time between polls of the client while records are queued.
 	refillInterval = 100 * time.Millisecond
-	// stockTime is the amount of queued work, in handler time, at which a partition is paused. It exceeds
-	// fetchWait, so that a resumed partition is fetched before its queue is empty.
+	// stockTime is how long a partition's queue must keep the handlers busy for the partition to be paused. It
+	// exceeds fetchWait, so that a resumed partition is fetched before its queue is empty.
 	stockTime = 2 * fetchWait
 	// maxQueuedBytes is the total size of the partitions' queues at which polling stops.
 	maxQueuedBytes = 4 * maxFetchTarget
@@ -56,7 +56,7 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	return err
 }
 
-// interruptFetch ends the running fetch, and waits until it has passed its records on. Unlike the
+// interruptFetch cancels the running fetch, and waits until that fetch has delivered its records. Unlike the
 // client's BlockRebalanceOnPoll, this lets fetches continue during a handover.
 func (c *consumer) interruptFetch() {
 	c.mu.Lock()
@@ -98,9 +98,9 @@ func hasBacklog(fetches kgo.Fetches) (found bool) {
 	return found
 }
 
-// pauseStocked pauses the partitions whose queues will last for some time, and resumes the others.
+// pauseStocked pauses the partitions that have enough records queued, and resumes the others.
 // The client fetches from a broker only after the previous response has been polled, so a slow
-// partition would otherwise hide the new records of the others.
+// partition would otherwise delay the new records of other partitions.
 func (c *consumer) pauseStocked() {
 	elapsed := max(time.Since(c.checkedAt), refillInterval)
 	c.checkedAt = time.Now()

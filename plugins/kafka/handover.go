@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// rejoinTime is the part of rebalanceTimeout that a handover leaves for its commit and the join.
+// rejoinTime is the part of rebalanceTimeout that is reserved for committing and rejoining after a handover.
 const rejoinTime = 10 * time.Second
 
 // revoked runs when a rebalance takes partitions away. It lets the host finish the records that
@@ -137,7 +137,7 @@ func ownershipAfter(err error, session time.Duration) (time.Duration, error) {
 	switch {
 	case err == nil:
 		return min(session, rebalanceTimeout-rejoinTime), nil
-	case errors.Is(err, kerr.RebalanceInProgress): // a handover may have used the rest of the rebalance timeout
+	case errors.Is(err, kerr.RebalanceInProgress): // a handover may already have used all of rebalanceTimeout except rejoinTime
 		return min(session, rejoinTime), nil
 	}
 	return 0, err

@@ -168,7 +168,7 @@ func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
 	return s, s.Endpoint("in", host.Plugin{InProcess: kafka.New()}, f.settings)
 }
 
-// inGroup returns a host's subscription to topic, in a group of the same name.
+// inGroup declares a subscription to topic, in a consumer group that is named after the topic.
 func inGroup(e *host.Endpoint, topic string) *host.Subscription {
 	return e.Subscription(topic, host.Options(settings.SubscribeOptions{Group: topic}))
 }

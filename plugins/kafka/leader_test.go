@@ -30,7 +30,7 @@ func TestConsumerFollowsANewLeaderWithoutAFetchError(t *testing.T) {
 	}
 	c := &consumer{session: &session{client: connect()}, client: connect(), sub: new(driver.Subscription)}
 	c.sub.Name = "orders"
-	c.client.PauseFetchTopics("orders") // so that the old leader cannot refuse a fetch
+	c.client.PauseFetchTopics("orders") // pause fetching, so that no fetch error can reveal the new leader
 	c.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}})
 	knowsLeader := func() bool {
 		leader, _, _ := c.client.PartitionLeader("orders", 0)

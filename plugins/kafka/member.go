@@ -41,14 +41,14 @@ const (
 type member struct {
 	*consumer
 	ctx        context.Context //nolint:containedctx // the context of the Read call
-	first      starts          // start positions from the start option; empty for "beginning", and after the first join
-	instanceID string          // static member ID; a restarted plugin replaces its old session at once
-	replaces   bool            // an earlier member may have had this instanceID; false after the first join
+	first      starts          // the start option's positions; empty for "beginning", and cleared after the first join
+	instanceID string          // the static member ID, which lets a restarted plugin replace its old session at once
+	replaces   bool            // true until the first join if an earlier member may have had this instanceID
 	eager      bool            // the member gives up all its partitions before each join; see balancers
-	polling    atomic.Bool     // startup has finished, and no longer waits for joinDone
+	polling    atomic.Bool     // set once startup has finished and nothing waits on joinDone
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
-	// id is the member ID that was assigned the partitions. It is written with both
+	// id is the member ID under which the current partitions were assigned. It is written with both
 	// consumer.ownership and consumer.mu held.
 	id string
 
@@ -125,7 +125,7 @@ func (c *consumer) readAsMember(ctx context.Context, first starts, eager bool) e
 func (m *member) leave() {
 	s := m.session
 	m.client.Close()
-	// Name the member ID, so that the request cannot remove a newer member that has the same
+	// Include the member ID, so that the request cannot remove a newer member that has the same
 	// instance ID.
 	memberID, _ := m.client.GroupMetadata()
 	request := kmsg.NewPtrLeaveGroupRequest()

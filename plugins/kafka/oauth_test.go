@@ -54,7 +54,7 @@ func TestTokensAreRenewedAndAnOutageOfTheirServerIsTemporary(t *testing.T) {
 	lifetime.Store(4)
 	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if down.Load() {
-			w.WriteHeader(http.StatusUnauthorized) // a 401 fails startup, but is retried once the endpoint runs
+			w.WriteHeader(http.StatusUnauthorized) // a 401 is fatal at startup, but is retried once the endpoint is running
 			return
 		}
 		issued.Add(1)

@@ -25,14 +25,14 @@ type partition struct {
 	scope    string
 	leaving  bool // the partition is being revoked, so its records are no longer delivered
 
-	read      kgo.EpochOffset // the offset after the last record or transaction marker taken from queue
+	read      kgo.EpochOffset // the offset after the last record or transaction marker taken from the queue
 	finished  kgo.EpochOffset // the offset to commit; all records before it are acked
 	committed int64
 
-	queue       []*kgo.Record // fetched, and not delivered yet
+	queue       []*kgo.Record // records that were fetched but not yet delivered
 	sent, acked int64         // total numbers of delivered and acked records
-	taken       int           // how many records have left queue since consumer.checkedAt
-	servedAt    time.Time     // when records were last taken from queue
+	taken       int           // how many records have left the queue since consumer.checkedAt
+	servedAt    time.Time     // when records were last taken from the queue
 	pace        pace
 }
 
@@ -52,7 +52,7 @@ func (p *partition) moveTo(offset int64) {
 	p.acked = p.sent
 }
 
-// unacked returns the number of deliveries since the first unacked one, including that one.
+// unacked returns the number of deliveries from the oldest unacked one onward.
 func (p *partition) unacked() int { return int(p.sent - p.acked) }
 
 // nextToFetch returns the offset after the last fetched record.
@@ -94,8 +94,8 @@ func (p *partition) dropQueue() {
 	p.queue = nil
 }
 
-// finish marks all records before next as acked. If no delivery remains unacked, it also advances
-// past any transaction markers and aborted records that follow. They would otherwise count as
+// finish marks all records before the given offset as acked. If no delivery remains unacked, it also
+// advances past any transaction markers and aborted records that follow. They would otherwise count as
 // backlog until the next record arrives.
 func (p *partition) finish(next kgo.EpochOffset) {
 	p.finished = next
@@ -112,7 +112,7 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func
 		h := v.Handle.(*handle)
 		p := h.partition
 		p.consumer.mu.Lock()
-		if h.number > p.acked { // otherwise the ack predates a seek and is ignored
+		if h.number > p.acked { // ignore the ack of a delivery that predates a seek
 			p.acked = h.number
 			p.finish(h.next)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// refreshTimeout is short, because the request may go to a frozen broker and delays the next ping.
+// refreshTimeout limits a refresh of the broker list. It is short because a frozen broker would delay the next ping.
 const refreshTimeout = time.Second
 
 // producers holds the clients that publish. AbortPublishes replaces the whole set.
@@ -20,7 +20,7 @@ type producers struct {
 	ctx    context.Context //nolint:containedctx // canceled by close
 	cancel context.CancelFunc
 	normal producer
-	gate   responseGate // hook of the normal producer
+	gate   responseGate // the client hook that the normal producer uses
 	large  producer     // publishes the records above max_message_size; see largeOptions
 }
 
@@ -57,8 +57,8 @@ type producer struct {
 	closed bool
 }
 
-// open returns the client, or the broker's reason for refusing it a producer ID. The client itself
-// retries after other errors.
+// open returns the client. It returns an error if the broker refuses to give the client a producer ID.
+// The client itself retries after other errors.
 func (p *producer) open(ctx context.Context) (*kgo.Client, error) {
 	client, err := p.current()
 	if err != nil {
@@ -109,9 +109,9 @@ func (p *producer) forget(topic string) {
 	}
 }
 
-// refreshBrokers updates the client's broker list if it is longer than the number of working brokers. That ends
-// the client's requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
-// broker several times in a row, and waits ten seconds each time.
+// refreshBrokers updates the client's broker list if it is longer than the number of working brokers, so that
+// the client stops sending requests to a removed broker. The client's own refresh is too slow: it can ask a
+// frozen broker several times in a row, and waits ten seconds each time.
 func (p *producer) refreshBrokers(ctx context.Context, working int) {
 	p.mu.Lock()
 	client := p.client

@@ -22,7 +22,7 @@ const (
 	publishTimeout = 30 * time.Second
 	// stickyBytes is how much keyless data goes to one partition before the next is chosen.
 	stickyBytes = 64 << 10
-	// minRequestBytes is how much data a request may have even if max_message_size is lower. It
+	// minRequestBytes is the lowest limit on a produce request's size, used when max_message_size is lower. It
 	// keeps publishing to many partitions fast, and Azure Event Hubs accepts it.
 	minRequestBytes = 1_000_000
 	// requestOverhead is enough for a request's header, with the longest client ID and topic name.
@@ -34,17 +34,17 @@ const (
 type destination struct {
 	name    string
 	id      [16]byte    // the topic's ID when openDestination last checked it successfully
-	via     *producers  // the producers in use at that check
-	client  *kgo.Client // the producer's client at that check
-	checked bool        // the last check succeeded, and no publish has had an unknown outcome since
-	next    link        // the position expected next in the latest ordered chain; zero if there was none since that check
+	via     *producers  // the session's producers when openDestination last succeeded
+	client  *kgo.Client // the producer's client when openDestination last succeeded
+	checked bool        // true if openDestination succeeded, and no publish has had an unknown outcome since
+	next    link        // the chain position that the next ordered record must have; zero before the first
 }
 
 // publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
 	via    *producers // the session's producers when the record was queued
-	large  bool       // above max_message_size
+	large  bool       // whether the record exceeds max_message_size
 	link   link
 	index  int
 	done   func(int, pluginapi.Receipt)
@@ -110,7 +110,7 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 // round.
 func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
 	via := round[len(round)-1].via
-	for ; round[0].via != via; round = round[1:] { // AbortPublishes was called after these were queued
+	for ; round[0].via != via; round = round[1:] { // refuse the records that were queued before AbortPublishes
 		round[0].done(round[0].index, pluginapi.Refused(fault("publish to "+name, kgo.ErrClientClosed)))
 	}
 	d, f := s.openDestination(name, via)
@@ -183,7 +183,7 @@ func (s *session) openDestination(name string, via *producers) (*destination, *c
 // partition. produce then splits the failed records in half and resends each half, recursively,
 // until it has isolated the bad records.
 func (s *session) produce(ctx context.Context, d *destination, round []publish) {
-	if !d.checked { // an earlier record of this round may be missing
+	if !d.checked { // an earlier record may have been lost, so refuse the ordered ones
 		round = refuseChained(round, publish.chained)
 	}
 	failed := make(map[*kgo.Record]error)
@@ -223,7 +223,7 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 	}
 }
 
-// produceOnce passes records to the right client, and waits for their results.
+// produceOnce passes records to the normal or the large-record client, and waits for their results.
 func (d *destination) produceOnce(ctx context.Context, round []publish) kgo.ProduceResults {
 	records := make([]*kgo.Record, len(round))
 	for i, p := range round {

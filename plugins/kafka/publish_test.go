@@ -105,7 +105,7 @@ func TestABadRecordIsRefusedAloneAndOthersKeepTheirOrder(t *testing.T) {
 	var msgs []pluginapi.Outgoing
 	var want, got []string
 	for i := range total {
-		key, payload := strconv.Itoa(i), incompressible(500) // each fits the size limit, but a batch of them does not
+		key, payload := strconv.Itoa(i), incompressible(500) // each record fits the size limit, but a batch of them does not
 		switch i {
 		case tooLarge:
 			msgs = append(msgs, servicetest.Message(f.name, incompressible(5000), "partition-key", key))

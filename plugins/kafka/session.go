@@ -58,11 +58,11 @@ type session struct {
 
 	ctx    context.Context //nolint:containedctx // canceled by Close
 	cancel context.CancelFunc
-	queue  *driver.SendQueue[string, publish] // by topic
+	queue  *driver.SendQueue[string, publish] // holds the records waiting to be sent, by topic
 
 	mu           sync.Mutex
-	destinations map[string]*destination // by topic
-	firstIDs     map[uint32][16]byte     // by registration; the topic ID that its first Read saw
+	destinations map[string]*destination // the publishing state of each topic
+	firstIDs     map[uint32][16]byte     // the topic ID that each registration's first Read saw
 }
 
 func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.IAMSource) (driver.Session, error) {
@@ -96,8 +96,8 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.I
 	return s, nil
 }
 
-// dialFault explains why the first connection failed. answered is true if a broker had answered
-// any request by then.
+// dialFault explains why the first connection failed. The argument answered reports whether a broker
+// had responded to any request by then.
 func (s *session) dialFault(err error, answered bool) *core.Fault {
 	// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy
 	// with no broker behind it disconnects without answering anything.
@@ -116,7 +116,7 @@ func (s *session) dialFault(err error, answered bool) *core.Fault {
 	return f
 }
 
-// pingFault is like fault, but gives the fix for this session's kind of login if that was refused.
+// pingFault is like the function fault, but if the login was refused, it suggests a fix for the SASL mechanism.
 func (s *session) pingFault(action string, err error) *core.Fault {
 	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return fault(action, err)

@@ -51,10 +51,10 @@ func (s starts) of(id int32) kgo.Offset {
 	return kgo.NewOffset().AtStart()
 }
 
-// findStarts looks up the start option in each partition.
+// findStarts resolves the start option to a start position for each partition.
 func (c *consumer) findStarts(ctx context.Context, at pluginapi.Position) (starts, error) {
 	switch {
-	case c.session.recreated(c.sub.ID, c.topic.id): // the subscription has read nothing from the new topic
+	case c.session.recreated(c.sub.ID, c.topic.id): // the topic was recreated, so all of its records are unread
 		at.Kind = pluginapi.PositionBeginning
 	case at.Kind == pluginapi.PositionEnd && !c.sub.Opened.IsZero() && !c.options.Temporary:
 		// Read is restarting. If the group has lost its committed offsets, starting at the current
@@ -119,7 +119,7 @@ func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
 	return nil
 }
 
-// commitOf returns the commit that stores a partition's start, so that every member finds it.
+// commitOf returns an offset commit that stores a partition's start position, so that any member can find it.
 func (s starts) commitOf(id int32) kmsg.OffsetCommitRequestTopicPartition {
 	if at, ok := s.times[id]; ok {
 		metadata := startTimePrefix + at.UTC().Format(time.RFC3339Nano)

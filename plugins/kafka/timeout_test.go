@@ -16,7 +16,7 @@ func TestARoundTimesOutOnlyWhenItsTopicGetsNoConfirmations(t *testing.T) {
 	const interval = publishTimeout * 2 / 3
 	for _, tt := range []struct {
 		name      string
-		confirmed []string // after each interval, the broker confirms one batch of the next topic in this list
+		confirmed []string // the topics for which the broker confirms a batch, one per interval
 		want      time.Duration
 	}{
 		{"dead link", nil, publishTimeout},

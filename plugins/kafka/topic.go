@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// topic is what a broker reports about a topic.
+// topic holds a topic's metadata, as a broker reports it.
 type topic struct {
 	id         [16]byte // changes if the topic is recreated; zero before Kafka 2.8
 	partitions []kmsg.MetadataResponseTopicPartition

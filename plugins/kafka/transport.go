@@ -98,9 +98,9 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	return cmp.Or(checkTopicName(r.Name), err)
 }
 
-// queueIDs returns the IDs of a group's subscription to a topic, one for each bootstrap server.
+// queueIDs returns IDs that identify a consumer group on a topic, one for each bootstrap server.
 func queueIDs(s *settings.Settings, group, topic string) (ids []string) {
-	brokers, _ := parseBrokers(s.Brokers) // checkSettings has accepted them
+	brokers, _ := parseBrokers(s.Brokers) // already validated by checkSettings
 	for _, address := range brokers.addresses {
 		ids = append(ids, queueid.New(address, group, topic))
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// failProduces makes the broker reject each produce request for which fail returns an error.
+// failProduces makes the broker reject each produce request for which the callback returns an error.
 func (c *cluster) failProduces(fail func(batch []byte) *kerr.Error) {
 	c.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()

@@ -134,7 +134,8 @@ func TestRecordsThatRetentionDeletedAreCountedAsLost(t *testing.T) {
 	waittest.Count(t, "lost messages", 2, func() int { return int(s.Health().Endpoints[0].Lost) })
 }
 
-// After OffsetOutOfRange, the client rewinds only one minute. The unacked record is an hour old.
+// After OffsetOutOfRange, the client rewinds by only one minute. The unacked record is an hour old, so the
+// transport must rewind further itself.
 func TestTruncationRedeliversTheUnackedRecordsBeforeIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -156,7 +157,7 @@ func TestRecordsLargerThanAFetchArriveFromEveryPartition(t *testing.T) {
 	const partitions, each, recordSize = 3, 2, 900 << 10
 	c := newCluster(t, partitions)
 	value := make([]byte, recordSize)
-	_, _ = rand.Read(value) // so that it does not compress
+	_, _ = rand.Read(value) // random data does not compress
 	for i := range int32(partitions * each) {
 		c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Partition: i % partitions, Value: value}).FirstErr())
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// A Void tells the old owner's host to drop its prefetched records. Otherwise both owners would handle them.
+// When a partition moves, a Void makes the old owner drop its prefetched records. Otherwise both owners would
+// handle them.
 func TestRebalanceVoidsTheDeliveriesOfTheMovedPartitionOnly(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

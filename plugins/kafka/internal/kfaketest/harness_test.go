@@ -137,7 +137,7 @@ type member struct {
 	sub        pluginapi.Subscription
 	leave      func()
 	log        *logtest.Log
-	deliveries []pluginapi.Delivery // received, but not yet returned by next
+	deliveries []pluginapi.Delivery // deliveries that were received but not yet returned by the method next
 	voids      []pluginapi.Void     // every Void received so far
 }
 
@@ -174,7 +174,7 @@ func (m *member) awaitLog(words ...string) {
 	waittest.Until(m.c.t, fmt.Sprint("the log has ", words), func() bool { return len(m.log.Lines(words...)) > 0 })
 }
 
-// next returns the next delivery. If none is buffered, it calls Receive with room.
+// next returns the next delivery. If none is buffered, it calls Receive with the given Room.
 func (m *member) next(room pluginapi.Room) pluginapi.Delivery {
 	t := m.c.t
 	t.Helper()

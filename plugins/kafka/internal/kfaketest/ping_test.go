@@ -26,7 +26,7 @@ func TestLinkIsDownOnlyWhileMostBrokersAreSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
-	var silent atomic.Int32 // how many brokers do not answer; broker 0 hangs, and broker 1 disconnects
+	var silent atomic.Int32 // the number of unresponsive brokers; broker 0 hangs, and broker 1 disconnects
 	var pings atomic.Int32  // pings that broker 2 has received
 	cluster.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()

@@ -68,7 +68,7 @@ func TestLargeMessagesResumeOnceTheBrokerGrantsTheirClientAProducerID(t *testing
 	}
 }
 
-// eventHubsSettings returns what the manual recommends for Azure Event Hubs, without the login.
+// eventHubsSettings returns the settings that the manual recommends for Azure Event Hubs, without the login.
 func (c *cluster) eventHubsSettings() settings.Settings {
 	s := c.settings()
 	s.Compression, s.MaxMessageSize = "none", 1_000_000

@@ -36,7 +36,7 @@ func newCache[T any](log *slog.Logger, fetch func(context.Context) (T, time.Time
 	return &cache[T]{fetch: fetch, log: log, turn: make(chan struct{}, 1)}
 }
 
-// get returns the credentials. With early set, it renews them before they are due.
+// get returns the credentials. If early is true, it renews them even if renewal is not due yet.
 func (c *cache[T]) get(ctx context.Context, early bool) (T, error) {
 	var none T
 	select {

@@ -15,7 +15,7 @@ const (
 	nameSCRAM256 = "scram-sha-256"
 	nameSCRAM512 = "scram-sha-512"
 	nameOAuth    = "oauthbearer"
-	nameIAM      = "aws-msk-iam" // the host knows this name too, and passes AWS variables for it
+	nameIAM      = "aws-msk-iam" // the host also checks for this name, and then passes its AWS variables to the plugin
 )
 
 // mechanismName returns the sasl setting in its standard spelling. Kafka's own configuration files

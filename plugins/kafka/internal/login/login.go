@@ -22,7 +22,7 @@ import (
 type Login struct {
 	// Mechanism is nil if the endpoint does not log in.
 	Mechanism sasl.Mechanism
-	// Fix says what to check if a broker refuses the login.
+	// Fix is the advice to show the user if a broker refuses the login.
 	Fix string
 	// Exposes names the secret that a connection without TLS would reveal, if any.
 	Exposes string

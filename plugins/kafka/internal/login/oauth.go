@@ -30,7 +30,7 @@ type oauthMechanism struct {
 	refused atomic.Bool // a broker has refused a token since the last login began
 }
 
-// oauthSession is one login.
+// oauthSession is the SASL exchange of one OAUTHBEARER login.
 type oauthSession struct{ mechanism *oauthMechanism }
 
 func newOAuth(s *settings.Settings, log *slog.Logger) (Login, error) {

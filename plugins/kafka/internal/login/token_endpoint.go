@@ -95,7 +95,7 @@ func tokenError(err error) *Error {
 	return &Error{Message: prefix + "the answer has no access token; check that oauth2.token_url is the token endpoint"}
 }
 
-// knownCode returns an error code of RFC 6749 or 6750 in parentheses. It drops any other text,
+// knownCode returns code in parentheses if RFC 6749 or 6750 defines it. Any other text is dropped,
 // because a server may have echoed a secret in it.
 func knownCode(code string) string {
 	switch code {

@@ -40,8 +40,8 @@ type broker struct {
 	logins []string
 }
 
-// newBroker starts a broker that offers one SASL mechanism. It calls answer for each login, and refuses
-// the login if answer returns an error.
+// newBroker starts a broker that offers one SASL mechanism. The broker passes each login to the callback,
+// and refuses the login if the callback returns an error.
 func newBroker(t *testing.T, mechanism string, answer func(login []byte) (string, error)) *broker {
 	t.Helper()
 	ca, caFile := certtest.NewAuthority(), filepath.Join(t.TempDir(), "ca.pem")
