@@ -26,7 +26,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// issuer starts an OAuth2 server that exchanges the secret "hunter2" for token.
+// issuer starts an OAuth2 server that returns the given token to a client with the secret "hunter2".
 func issuer(t *testing.T, token string) settings.URL {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -77,7 +77,7 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 	keyFile := filetest.Temp(t, "file", `{"client_id":"shop","client_secret":"hunter2"}`)
 	for name, tt := range map[string]struct {
 		set      settings.Settings
-		rejected string // the setting that the error names
+		rejected string // the name of the setting that the error must mention
 	}{
 		"token":           {set: settings.Settings{Token: core.NewSecret(b.Token("shop"))}},
 		"basic":           {set: settings.Settings{Username: "shop", Password: right}},
@@ -141,7 +141,7 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	s.stop(0)
 }
 
-// A forwarded message waits while the permission to publish is revoked. Waiting must not use up its only attempt.
+// While permission to publish is revoked, a forwarded message waits. The wait must not use up its only attempt.
 func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 	s := isolated(t, serviceOptions{broker: b, set: func(set *settings.Settings) {
 		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()

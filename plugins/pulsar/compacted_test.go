@@ -27,7 +27,7 @@ func compactedView(kind string) settings.SubscribeOptions {
 	return settings.SubscribeOptions{Type: kind, ReadCompacted: true, InitialPosition: settings.PositionEarliest}
 }
 
-// onTwoKeys returns messages numbered from first to last. Even numbers share one key, and odd numbers another.
+// onTwoKeys returns messages with numbers in [first, last]. Even numbers share one key, and odd numbers another.
 func onTwoKeys(first, last int) (ms []*lib.ProducerMessage) {
 	for i := first; i <= last; i++ {
 		ms = append(ms, &lib.ProducerMessage{Key: strconv.Itoa(i % 2), Payload: []byte(strconv.Itoa(i))})
@@ -199,7 +199,7 @@ func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
 
 func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
 	t.Parallel()
-	// The client library hides corrupt entries from readers. A skipped corrupt entry must still be detected.
+	// The client library hides corrupt entries from readers, but the plugin must still notice if one was skipped.
 	for name, corrupt := range map[string]bool{"intact": false, "corrupt": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -232,8 +232,8 @@ func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
 	}
 }
 
-// The plugin opens a reader to check that no message was skipped. That reader first gets the last acked
-// entry, which must not count as a skipped message.
+// The plugin opens a Pulsar reader to check that no message was skipped. The reader starts with the last
+// acked entry, and the plugin must not mistake that entry for a skipped message.
 func TestFailoverAcksCumulativelyAfterAGapThatFollowsAnAckedMessage(t *testing.T) {
 	t.Parallel()
 	for name, producer := range map[string]lib.ProducerOptions{

@@ -28,7 +28,7 @@ type endpoint struct {
 	log      *slog.Logger
 	lost     *pluginapi.LossCounter
 
-	chunkTimeout time.Duration // set only by tests
+	chunkTimeout time.Duration // overrides the timeout for incomplete chunked messages; set only by tests
 
 	// Results of the last Inspect.
 	readers []reader
@@ -139,7 +139,7 @@ func (w *diagnostics) tls(cluster client.Address, s *settings.Settings) {
 // nameFix is the fix to suggest for an invalid name.
 const nameFix = "use text without control characters"
 
-// badName returns why a string is not a valid name, or "".
+// badName returns the reason why a string is not a valid name, or "" if it is valid.
 func badName(name string) string {
 	if !utf8.ValidString(name) {
 		return "is not UTF-8"

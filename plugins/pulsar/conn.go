@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// deadLetterTimeout bounds creating the dead-letter subscriptions at startup.
+	// deadLetterTimeout is the timeout for creating the dead-letter subscriptions at startup.
 	deadLetterTimeout = 10 * time.Second
 	// batchWait is how long a retry waits for the rest of its batch to be settled.
 	batchWait = time.Second
@@ -31,11 +31,11 @@ type conn struct {
 	*publisher
 	endpoint *endpoint
 	finder   schemaFinder
-	// clusterConfirmed is set once the admin API has listed one of the consumers.
+	// clusterConfirmed is set once the admin API has listed one of our consumers, and so belongs to this cluster.
 	clusterConfirmed atomic.Bool
 
 	mu   sync.Mutex
-	open map[*subscription]struct{} // nil after Close
+	open map[*subscription]struct{} // the open subscriptions; nil after Close
 }
 
 // Connect connects to the cluster, retrying until connect_timeout.

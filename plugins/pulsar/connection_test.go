@@ -115,7 +115,7 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	canceled := launch()
 	canceled.awaitLog("cannot start yet")
 	canceled.Cancel()
-	_ = canceled.Wait() // must return, although the retries are unlimited
+	_ = canceled.Wait() // Wait must return after Cancel, although the subscribe retries are unlimited
 
 	second := launch()
 	second.awaitLog("cannot start yet")

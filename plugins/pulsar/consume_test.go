@@ -56,7 +56,7 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
 	s.Start()
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true}, "t", &lib.ProducerMessage{Payload: payload})
-	// This payload is barely larger than one chunk, so only the size that longshore records can prove it complete.
+	// This payload barely exceeds one chunk. The plugin needs the size recorded at publish time to tell that it is whole.
 	if _, err := out.Publish(t.Context(), payload[:5<<20+1]); err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ func (c *conn) findPartition(ctx context.Context, n topic.Name) (partition topic
 
 // explainMissing returns the fault or finding for a topic that its namespace does not list.
 func (c *conn) explainMissing(ctx context.Context, n topic.Name, getsSubscription bool) error {
-	// Asking about a partition never creates a topic.
+	// Look up partition 0 instead of the topic, because looking up a partition never creates a topic.
 	err := client.Do(ctx, func() error {
 		_, err := c.client.TopicPartitions(n.At(0).String())
 		return err

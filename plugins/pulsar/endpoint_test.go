@@ -43,7 +43,7 @@ func TestConfigureRefuses(t *testing.T) {
 	const url = `"url":"pulsar://broker"`
 	for _, tt := range []struct {
 		name, json string
-		want       []string // "path: word; word", where the message or the fix must contain each word
+		want       []string // the expected diagnostics, each as "path: word; word"; its message or fix must contain the words
 	}{
 		{"nothing", `{}`, []string{"url: pulsar://; missing"}},
 		{"no scheme", `{"url":"broker:6650"}`, []string{"url: broker:6650; pulsar://"}},

@@ -81,8 +81,8 @@ func (r *reader) risks() []pluginapi.Finding {
 	return found
 }
 
-// checkPolicy checks the retry policy. An attempt limit needs a dead letter and a
-// subscription type that counts deliveries.
+// checkPolicy checks the retry policy. An attempt limit needs a dead-letter destination, and a
+// subscription type whose deliveries the broker counts.
 func (r *reader) checkPolicy(g *pluginapi.Registration) []pluginapi.Finding {
 	var found findings
 	about := fmt.Sprintf("the subscription %s to %s", shown(r.subscription), shown(r.name))
@@ -175,7 +175,7 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	}
 	if s := o.Schema; s != nil && len(found) == 0 {
 		if s.File != "" {
-			e.schemas = append(e.schemas, s) // Connect reads the file
+			e.schemas = append(e.schemas, s) // save the schema for Connect, which reads its file
 		} else if _, err := parseSchema(s.Type, s.Definition); err != nil {
 			found.fault("schema.definition", err)
 		}

@@ -75,7 +75,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	for _, tt := range []struct {
 		name, reg string
 		o         settings.SubscribeOptions
-		words     string // expected in the finding
+		words     string // text that the finding must contain
 	}{
 		{"no name", "", settings.SubscribeOptions{}, "name; empty; letters"},
 		{"a pattern without the pattern option", "orders-.*", settings.SubscribeOptions{}, "name; orders-.*; pattern: true"},
@@ -154,7 +154,7 @@ func TestInspectChecksRetryRules(t *testing.T) {
 		name  string
 		o     settings.SubscribeOptions
 		g     pluginapi.Registration
-		words string // expected in the finding, "" = no finding
+		words string // text that the finding must contain; "" if no finding is expected
 	}{
 		{"nothing", of("shared"), pluginapi.Registration{}, ""},
 		{"both", of("shared"), both, ""},
@@ -195,7 +195,7 @@ func TestInspectSameSubscription(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		first, second pluginapi.Registration
-		words         string // expected in the second registration's finding, "" = no finding
+		words         string // text that the second registration's finding must contain; "" if none is expected
 	}{
 		{"shared twice", registration(t, "a", of("shared")), registration(t, "a", of("shared")), ""},
 		{"failover twice", registration(t, "a", of("failover")), registration(t, "a", of("failover")), ""},

@@ -34,7 +34,7 @@ const (
 )
 
 // replicas is a set of services that share a topic with two partitions and a backlog. The first replica's
-// handlers block until gate is closed, so it still holds prefetched messages when its keys are reassigned.
+// handlers block until the gate channel is closed, so it still has prefetched messages when its keys are reassigned.
 type replicas struct {
 	*service // the first replica
 	kind     string
@@ -43,8 +43,8 @@ type replicas struct {
 	open      func() // unblocks the handlers
 	gate      chan struct{}
 	waiting   atomic.Int64 // the number of blocked handlers
-	cancelled atomic.Int64 // blocked handlers that were cancelled with ErrReassigned
-	lapsed    atomic.Int64 // cancellations caused by a late ownership confirmation, as on a busy machine
+	cancelled atomic.Int64 // the number of blocked handlers that were cancelled with ErrReassigned
+	lapsed    atomic.Int64 // the number of cancellations due to a late ownership confirmation, as on a busy machine
 
 	mu   sync.Mutex
 	last map[string]int // the number of the last handled message, by key
@@ -70,7 +70,7 @@ func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas
 	return r
 }
 
-// add returns a replica that has not started. It has MaxAttempts(1), so any failed attempt is dead-lettered.
+// add creates a replica without starting it. The replica has MaxAttempts(1), so any failure is dead-lettered.
 func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *service {
 	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
 	if err != nil {
@@ -157,7 +157,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 			if got := r.cancelled.Load() - r.lapsed.Load(); got > moved || r.cancelled.Load() < moved {
 				t.Errorf("%d handlers were cancelled, want %d", got, moved)
 			}
-			if rules == nil { // only KeepOrder promises an order
+			if rules == nil { // order is guaranteed only with the KeepOrder rule
 				r.open()
 				r.awaitEmpty(0)
 				endAll(r.service, second)
@@ -342,7 +342,8 @@ func TestSilentReplicaStopsHandlingKeysThatMayHaveMoved(t *testing.T) {
 	})
 }
 
-// On its own, the library would wait a whole operation_timeout for the ack's confirmation before reconnecting.
+// Without the plugin's help, the library would wait a whole operation_timeout for the ack's confirmation
+// before it reconnects.
 func TestUnloadDoesNotWaitForAnIgnoredAck(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
@@ -393,7 +394,7 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 	var handled atomic.Int64
 	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), func(m *host.Message[[]byte]) error {
 		n, err := strconv.ParseInt(string(m.Value), 10, 64)
-		handled.CompareAndSwap(n, n+1) // counts only the messages that arrive in order
+		handled.CompareAndSwap(n, n+1) // count only the messages that arrive in order
 		return err
 	}, host.ByKey(), host.KeepOrder(), host.LocalRetries())
 	s.Start()

@@ -93,14 +93,14 @@ func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt))
 	}
 	if o.DeliverAfter > 0 {
 		out.DeliverAt = time.Now().Add(time.Duration(o.DeliverAfter))
-	} else if m.DeliverAfter > 0 { // add a tick, because a delay that the host requests must never end early
+	} else if m.DeliverAfter > 0 { // add one broker tick, because a delay that the host requests must never end early
 		out.DeliverAt = time.Now().Add(m.DeliverAfter + brokerTick)
 	}
 	limit := int(s.MaxMessageSize)
 	if !s.Chunking || to.NonPersistent {
 		limit = min(limit, p.client.MaxMessageSize())
 	}
-	check := p.labels.checkFor(out, schema) // must precede fit, which may drop the schema header
+	check := p.labels.checkFor(out, schema) // call this before p.fit, which may drop the schema header
 	if err := p.fit(out, to, limit); err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func withOptions(t *testing.T, m pluginapi.Outgoing, o settings.PublishOptions) 
 	return m
 }
 
-// readTopic subscribes to a topic from its start, and returns the first n messages.
+// readTopic subscribes to a topic from its beginning, and returns the first n messages.
 func readTopic(t *testing.T, b *pulsarbroker.Broker, from, subscription string, n int) []client.Message {
 	t.Helper()
 	c, err := client.NewClient(client.ClientOptions{URL: b.URL(), Logger: log.DefaultNopLogger(), MetricsRegisterer: prometheus.NewRegistry()})

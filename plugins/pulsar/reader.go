@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// reader is a parsed registration.
+// reader is a subscription's registration, with its name and options parsed.
 type reader struct {
 	id           uint32
 	name         string // the name in the registration
@@ -28,7 +28,7 @@ type reader struct {
 	subscription string
 	topics       []topic.Name
 	pattern      *topic.Pattern // set instead of topics for a pattern subscription
-	keepOrder    bool           // the host keeps the order of each key
+	keepOrder    bool           // whether the host handles each key's messages in order
 }
 
 // readRegistration parses and checks a registration's name and options.

@@ -90,7 +90,8 @@ func (p *gatePolicy) serve(raw net.Conn) {
 	io.Copy(io.Discard, c)
 }
 
-// watchLink returns a function that waits until the link is down with the given reason, or up if reason is "".
+// watchLink returns a function that waits until the link is down for the given reason. If the reason is empty,
+// the function waits until the link is up.
 func watchLink(t *testing.T, c pluginapi.Conn) func(reason string) {
 	var state atomic.Pointer[pluginapi.LinkState]
 	c.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { state.Store(&s) })
@@ -142,7 +143,8 @@ func (r *rotation) must(err error) {
 	}
 }
 
-// failsUntil restarts the broker and expects an outage with reason. It then calls fix and expects a recovery.
+// failsUntil restarts the broker and expects the link to go down for the given reason. It then calls the fix
+// function and expects the link to recover.
 func (r *rotation) failsUntil(reason string, fix func() error) {
 	r.Helper()
 	r.gate.restart(r.T, r.policy)

@@ -48,7 +48,7 @@ func (h *runLog) all() []hostRun {
 	return slices.Clone(h.runs)
 }
 
-// startHosts starts n hosts on the test's topic "t". Their handlers call handle, or ack if it is nil.
+// startHosts starts n hosts on the test's topic "t". If handle is nil, their handlers ack every message.
 func startHosts(t *testing.T, n int, o settings.SubscribeOptions, handle func(by int, m *host.Message[[]byte]) error, rules ...host.Rule) ([]*service, *runLog) {
 	t.Helper()
 	h := &runLog{}
@@ -77,7 +77,7 @@ func endAll(all ...*service) {
 	}
 }
 
-// await waits until the hosts have n runs in total, and returns all runs.
+// await waits until the hosts have run their handlers n times in total, and returns all those runs.
 func (h *runLog) await(s *service, n int) []hostRun {
 	s.t.Helper()
 	s.Eventually(fmt.Sprintf("%d runs", n), func() bool { return len(h.all()) >= n })

@@ -64,7 +64,7 @@ func parseSchema(kind, definition string) (schema lib.Schema, err error) {
 		f.Diagnostics = []core.Diagnostic{{Path: "schema", Fix: "use the definition from the topic's schema registry"}}
 		return nil, f
 	}
-	// Restore the original definition. The broker could take the library's rewritten one for a new version.
+	// Restore the original definition. The broker could mistake the library's rewritten form for a new version.
 	schema.GetSchemaInfo().Schema = definition
 	return schema, nil
 }

@@ -99,7 +99,8 @@ func (c *conn) getFromOwnCluster(ctx context.Context, path string, into any) err
 	return err
 }
 
-// checkCluster returns nil if a subscription confirms that admin_url is our cluster, or if none can check.
+// checkCluster returns nil if a subscription confirms that admin_url belongs to the connected cluster, or if no
+// subscription is able to check that.
 func (c *conn) checkCluster(ctx context.Context) (doubt *core.Fault) {
 	if c.clusterConfirmed.Load() {
 		return nil

@@ -42,7 +42,7 @@ type relabeling struct {
 
 type comparison struct {
 	differs bool
-	retryAt time.Time // set if the writer's schema is unknown
+	retryAt time.Time // when to look up the writer's schema again; zero if it was found
 }
 
 // checkFor returns the check for a message that is published under schema, or nil if it needs none.
@@ -127,8 +127,8 @@ func fits(payload []byte, schema *avro.Schema) bool {
 	return err == nil && len(rest) == 0
 }
 
-// sameLayout reports whether data written with the schema writer means the same when read with the schema
-// label. label may have other type names, wider integers, and further enum symbols or union branches.
+// sameLayout reports whether data written with the first schema means the same when read with the second.
+// The second may have other type names, wider integers, and further enum symbols or union branches.
 func sameLayout(writer, label *avro.SchemaNode) bool {
 	if writer == nil || label == nil {
 		return writer == label

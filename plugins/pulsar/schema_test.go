@@ -47,7 +47,7 @@ type order struct {
 	Qty     int      `avro:"qty" json:"qty"`
 	Cents   int64    `avro:"cents" json:"cents"`
 	Note    *string  `avro:"note" json:"note"`
-	State   string   `avro:"state" json:"-"` // not compared for JSON, where Python writes the enum's number and Java its name
+	State   string   `avro:"state" json:"-"` // skipped for JSON, because Python writes an enum's number but Java writes its name
 	Tags    []string `avro:"tags" json:"tags"`
 	Address address  `avro:"address" json:"address"`
 }
@@ -116,7 +116,8 @@ func (s *service) pythonWithClock(offset, short string, kinds ...string) {
 	}
 }
 
-// waitForNextSecond ensures that the next producer's schema reference differs, since references have whole seconds.
+// waitForNextSecond ensures that the next producer gets a different schema reference. A reference holds a
+// time in whole seconds.
 func waitForNextSecond(t *testing.T, after time.Time) {
 	waittest.Until(t, "the next second begins", func() bool { return time.Now().Unix() > after.Unix() })
 }

@@ -81,7 +81,7 @@ func TestSeekUnderLoad(t *testing.T) {
 	})
 }
 
-// allIncreased reports whether every count in after is greater than in before.
+// allIncreased reports whether after[i] > before[i] for every i.
 func allIncreased(before, after []int) bool {
 	for i := range before {
 		if after[i] <= before[i] {
@@ -154,7 +154,7 @@ func TestSeekToPositions(t *testing.T) {
 	}
 }
 
-// keyed returns messages numbered from from up to, but excluding, to. In each group of four, the first two
+// keyed returns messages with numbers in [from, to). In each group of four, the first two messages
 // have their own keys and the last two share the key "late".
 func keyed(from, to int) (ms []*lib.ProducerMessage) {
 	for i := from; i < to; i++ {
@@ -167,7 +167,7 @@ func keyed(from, to int) (ms []*lib.ProducerMessage) {
 	return ms
 }
 
-// When one of two hosts seeks their shared subscription, every message is redelivered to one of them.
+// If two hosts share a subscription and one of them seeks, every message is redelivered to one host or the other.
 func TestSeekOfASharedSubscription(t *testing.T) {
 	t.Parallel()
 	const n = 60

@@ -37,9 +37,9 @@ type service struct {
 
 // serviceOptions overrides the defaults of newService.
 type serviceOptions struct {
-	broker *pulsarbroker.Broker // nil = the shared broker
-	url    string               // "" = the broker's URL
-	base   string               // "" = a topic prefix derived from the test's name
+	broker *pulsarbroker.Broker // the broker to use; nil for the shared broker
+	url    string               // the URL to connect to; empty for the broker's own URL
+	base   string               // the prefix of topic names; empty to derive one from the test's name
 	set    func(*settings.Settings)
 	host   []host.Option
 }
@@ -50,7 +50,7 @@ func newService(t *testing.T, o serviceOptions) *service {
 	if o.broker == nil {
 		o.broker = broker.Broker(t)
 	}
-	// The pointer keeps topic names unique when a test is repeated.
+	// Including the address of t keeps topic names unique when a test is repeated.
 	base := fmt.Sprintf("%s-%p", strings.NewReplacer("/", "-", ",", "").Replace(t.Name()), t)
 	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, base)}
 	set := settings.Settings{URL: settings.URL(cmp.Or(o.url, o.broker.URL()))}
@@ -118,7 +118,7 @@ var (
 	counting = []string{settings.TypeShared, settings.TypeKeyShared}
 	ordered  = []string{settings.TypeExclusive, settings.TypeFailover}
 	all      = slices.Concat(counting, ordered)
-	// oneOfEach has one subscription type whose deliveries the broker counts, and one that is ordered.
+	// oneOfEach holds two subscription types. The broker counts deliveries on the first; the second is ordered.
 	oneOfEach = []string{settings.TypeShared, settings.TypeFailover}
 )
 
@@ -141,7 +141,7 @@ func (s *service) put(short string, ms ...*lib.ProducerMessage) []lib.MessageID 
 	return s.putWith(lib.ProducerOptions{DisableBatching: true}, short, ms...)
 }
 
-// putWith is put with producer options.
+// putWith is like the method put, but takes producer options.
 func (s *service) putWith(o lib.ProducerOptions, short string, ms ...*lib.ProducerMessage) []lib.MessageID {
 	s.t.Helper()
 	o.Topic, o.SendTimeout, o.BatchingMaxPublishDelay = s.topic(short), -1, time.Hour
@@ -178,12 +178,12 @@ func texts(payloads ...string) (ms []*lib.ProducerMessage) {
 	return ms
 }
 
-// run formats a handler run as AwaitRuns does.
+// run formats a handler run in the same way as AwaitRuns.
 func (s *service) run(short string, attempt int, payload string) string {
 	return fmt.Sprintf("%s %d %s", s.topic(short), attempt, payload)
 }
 
-// expectRuns waits for the next runs on topic "t" and compares them. want alternates attempts and payloads.
+// expectRuns waits for the next handler runs on topic "t". Its arguments are pairs of attempt and payload.
 func (s *service) expectRuns(want ...any) {
 	s.t.Helper()
 	var runs []string
@@ -199,7 +199,7 @@ func (s *service) awaitBacklog(n int64) {
 	s.b.AwaitBacklog(s.topic("t"), sub, n)
 }
 
-// stop waits until the backlog of topic "t" equals left, shuts down, and checks that the backlog is unchanged.
+// stop waits until topic "t" has the given backlog, shuts down, and checks that the backlog is unchanged.
 func (s *service) stop(left int64) {
 	s.t.Helper()
 	s.awaitBacklog(left)
@@ -215,7 +215,7 @@ func (s *service) stop(left int64) {
 
 func (s *service) counters() host.Counters { return s.Health().Endpoints[0].Subscriptions[0].Counters }
 
-// expectCodes checks how often each log code appears. A code missing from want must not appear at all.
+// expectCodes checks how often each log code appears. A code that is not in the map must not appear at all.
 // The log codes L-CHECK, L-DECL and L-ERR are not checked.
 func (s *service) expectCodes(want map[string]int) {
 	s.t.Helper()

@@ -111,7 +111,7 @@ func TestCopiesWaitAtTheBroker(t *testing.T) {
 	s.expectCodes(nil)
 }
 
-// A missing namespace fails startup and publishes at once, with an error that names the topic.
+// With a missing namespace, startup and publishes fail immediately with an error that names the topic.
 func TestMissingNamespace(t *testing.T) {
 	t.Parallel()
 	const missing = "public/nowhere/t"

@@ -70,7 +70,8 @@ func TestDelayedRetrySurvivesShutdownAndCrash(t *testing.T) {
 	})
 }
 
-// The second host keeps the subscription in use, so that the broker keeps the redelivery count.
+// The test runs a second host so that the subscription stays in use. Otherwise the broker would reset the
+// redelivery count.
 func TestPluginCrashIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	var runs atomic.Int32

@@ -39,7 +39,7 @@ func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
 		topic        string
 		options      settings.SubscribeOptions
 		rules        []host.Rule
-		option, text string // expected in the finding
+		option, text string // the option and the text that the finding must contain
 	}{
 		"attempt limit alone":             {"orders", settings.SubscribeOptions{}, []host.Rule{host.MaxAttempts(3)}, "DeadLetterTo", "orders"},
 		"non-persistent dead letter":      {"orders", settings.SubscribeOptions{}, limit(volatile), "DeadLetterTo", volatile},

@@ -28,7 +28,7 @@ import (
 type consumer struct {
 	*service
 	pluginapi.Subscription
-	void  map[any]bool // by handle: the delivery is void and will be redelivered
+	void  map[any]bool // the handles of deliveries that were voided and will be redelivered
 	close func() error
 }
 
@@ -38,7 +38,7 @@ func (s *service) subscribe(short string, o settings.SubscribeOptions) *consumer
 	return s.subscribeWith(settings.Settings{}, short, o)
 }
 
-// subscribeWith is like subscribe, with the given endpoint settings.
+// subscribeWith is like the method subscribe, but takes endpoint settings.
 func (s *service) subscribeWith(set settings.Settings, short string, o settings.SubscribeOptions) *consumer {
 	s.t.Helper()
 	o.Subscription, o.InitialPosition = sub, settings.PositionEarliest
@@ -122,7 +122,7 @@ func TestBatchesWithoutIndexAcks(t *testing.T) {
 	testBatches(t, broker.Broker(t), false)
 }
 
-// testBatches settles the messages of a batch separately. indexAcks says whether the
+// testBatches settles the messages of a batch separately. indexAcks is true if the
 // broker stores acks for parts of a batch.
 func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 	run := func(name string, kinds []string, f func(*testing.T, *consumer, settings.SubscribeOptions, []pluginapi.Delivery)) {
@@ -194,7 +194,7 @@ func TestUnloadRedeliversUnackedMessagesOnce(t *testing.T) {
 
 func TestFailoverVoidsTheDeliveriesOfTheFormerConsumer(t *testing.T) {
 	t.Parallel()
-	const partition = "t-partition-1" // Pulsar assigns it to the second of two consumers in name order
+	const partition = "t-partition-1" // Pulsar assigns this partition to the consumer whose name sorts second
 	s := newService(t, serviceOptions{})
 	s.b.CreatePartitioned(s.topic("t"), 2)
 	first := s.subscribe(partition, settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "a"})

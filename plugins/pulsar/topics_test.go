@@ -91,7 +91,7 @@ func TestExclusiveStandbyIsReadyOnceItsTopicWorksAgain(t *testing.T) {
 	s.Start()
 	s.b.Delete(full)
 	s.AwaitDown(full, "create the tenant, namespace and topic")
-	p.Stall(proxy.ToServer) // lets another consumer subscribe first
+	p.Stall(proxy.ToServer) // stall the connection, so that another consumer subscribes first
 	s.b.CreateTopic(full)
 	s.subscribe("t", exclusive)
 	p.Resume()

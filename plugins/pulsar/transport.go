@@ -62,12 +62,12 @@ func (t *Transport) Describe() pluginapi.Spec {
 			}},
 		},
 	}
-	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // their capabilities include those of the other types
+	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // the capabilities of these two types cover all the other types
 		for _, timeout := range []time.Duration{0, maxAckTimeout} {
 			spec.Ceilings = append(spec.Ceilings, pluginapi.HeldCapabilities(source(kind, timeout)))
 		}
 	}
-	spec.Ceilings = append(spec.Ceilings, core.Capabilities{Order: core.OrderPerScope}) // non-persistent topics
+	spec.Ceilings = append(spec.Ceilings, core.Capabilities{Order: core.OrderPerScope}) // the capabilities of non-persistent topics
 	return spec
 }
 

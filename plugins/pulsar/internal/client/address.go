@@ -27,7 +27,7 @@ const maxHosts = 64
 // Address is a parsed service URL.
 type Address struct {
 	TLS   bool
-	Hosts []string // host:port
+	Hosts []string // each element has the form host:port
 }
 
 // AddressError says why a service URL cannot be used. It shows no user information.

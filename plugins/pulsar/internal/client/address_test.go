@@ -16,8 +16,8 @@ func TestParseURL(t *testing.T) {
 	many := "pulsar://h" + strings.Repeat(",h", maxHosts)
 	for name, tt := range map[string]struct {
 		url  string
-		want string // the URL with all ports
-		bad  string // expected in the error
+		want string // the expected URL, with an explicit port for every host
+		bad  string // text that the error must contain
 	}{
 		"plain":              {url: "pulsar://localhost", want: "pulsar://localhost:6650"},
 		"TLS":                {url: "pulsar+ssl://broker.example", want: "pulsar+ssl://broker.example:6651"},

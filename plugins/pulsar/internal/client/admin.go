@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// maxAdminResponse leaves room for the statistics of a topic with thousands of consumers.
+// maxAdminResponse limits a response's size. It fits the statistics of a topic with thousands of consumers.
 const maxAdminResponse = 16 << 20
 
 // Admin reads from Pulsar's admin API, with the endpoint's credentials. It is safe for concurrent
@@ -122,8 +122,8 @@ func (a *Admin) dialTLS(ctx context.Context, network, address string) (net.Conn,
 	return (&tls.Dialer{NetDialer: deadpeer.Dialer(), Config: config}).DialContext(ctx, network, address)
 }
 
-// refusal converts an error status to a fault. Pulsar always gives a reason in JSON, so a 404 without
-// one comes from some other server, and does not prove that the object is missing.
+// refusal converts an HTTP error status to a fault. Pulsar always gives a reason in JSON, so a 404 without
+// a reason comes from some other server, and does not prove that the object is missing.
 func (a *Admin) refusal(status int, body []byte) *core.Fault {
 	var answer struct {
 		Reason string `json:"reason"`

@@ -104,7 +104,7 @@ func (c *Client) open(address Address) error {
 
 // redial sends requests while there is no connection, because the library dials only on demand.
 func (c *Client) redial() {
-	// Asking about a partition never creates a topic, and the answer does not matter.
+	// Looking up a partition never creates a topic. Only the connection attempt matters, not the result.
 	const probe = "longshore-probe-partition-0"
 	delays := Backoff()
 	for c.Link.Await(c.ctx, false) {
@@ -128,7 +128,7 @@ func (c *Client) ProducerRefusal(n topic.Name) *core.Fault {
 }
 
 // OnForbiddenMessage sets the function that is called when a broker refuses a message because of a
-// policy of its topic. It must not block.
+// policy of its topic. f must not block.
 func (c *Client) OnForbiddenMessage(f func(topic.Name, *core.Fault)) { c.events.onForbidden.Store(&f) }
 
 // OnDisconnect calls f as soon as the consumer with these options loses its broker, until ctx is

@@ -35,10 +35,10 @@ func (c *Client) MarkDeletePosition(askLast func() lib.MessageID) lib.MessageID 
 // cursorQuery collects the broker's responses during one call of MarkDeletePosition.
 type cursorQuery struct {
 	mu    sync.Mutex
-	acked map[position]position // keyed by the partition's last entry, whose ledger identifies the partition
+	acked map[position]position // the mark-delete position, keyed by the partition's last entry
 }
 
-// add records a response. Responses do not name their subscription, so only the lowest position is safe.
+// add records a response. Responses do not name their subscription, so it keeps the lowest position for safety.
 func (q *cursorQuery) add(last, acked position) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

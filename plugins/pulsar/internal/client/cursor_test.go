@@ -16,7 +16,7 @@ func TestMarkDeletePositionIsTheLowestOfItsPartition(t *testing.T) {
 			q.add(position{7, 9}, position{7, 2})
 			q.add(position{7, 9}, position{5, 8})
 			q.add(position{7, 9}, position{7, 1})
-			q.add(position{3, 9}, position{3, 0}) // an answer for another partition, which must be ignored
+			q.add(position{3, 9}, position{3, 0}) // this response is for another partition and must be ignored
 		}
 		return lib.NewMessageID(7, 9, -1, 0)
 	})

@@ -15,9 +15,9 @@ import (
 
 // entryWatches passes entries to [Client.SubscribeWatching] and [Client.NextCompactedEntry].
 type entryWatches struct {
-	subscribing sync.Map    // *entryWatch by consumerName
-	connected   sync.Map    // *entryWatch by consumer ID
-	used        atomic.Bool // false lets onEntry skip its work for clients without watches
+	subscribing sync.Map    // maps a consumerName to its *entryWatch, until the consumer's ID is known
+	connected   sync.Map    // maps a consumer ID to its *entryWatch
+	used        atomic.Bool // whether a watched consumer ever connected; if not, onEntry can skip its work
 }
 
 type entryWatch struct {
@@ -30,8 +30,8 @@ type entryWatch struct {
 type consumerName struct{ topic, subscription, name any }
 
 // SubscribeWatching subscribes to one partition. Until ctx is done, it calls onEntry just before the
-// library reads each entry, even a corrupt one. chunks is the number of entries that its message takes.
-// onEntry must not block.
+// library reads each entry, even a corrupt one. The argument chunks is the number of entries that make up the
+// entry's message. onEntry must not block.
 func (c *Client) SubscribeWatching(ctx context.Context, o *lib.ConsumerOptions, onEntry func(id lib.MessageID, chunks int64)) (lib.Consumer, error) {
 	subscribing := &c.events.guard.watches.subscribing
 	name := consumerName{o.Topic, o.SubscriptionName, o.Name}
@@ -76,7 +76,7 @@ func (c *Client) NextCompactedEntry(ctx context.Context, partition, subscription
 			Topic: partition, SubscriptionName: name, Name: name,
 			StartMessageID:    id,
 			ReadCompacted:     true,
-			ReceiverQueueSize: 2, // the broker may send the entry at id first
+			ReceiverQueueSize: 2, // room for two entries, because the broker may first send the entry at id
 		})
 	})
 	if err != nil {

@@ -46,7 +46,7 @@ var brokerErrors = []struct {
 	{"request timed out", core.FaultTimeout, true, "check the broker, or raise operation_timeout"},
 }
 
-// Explain converts a library error into a fault. The message starts with doing, the name of the operation.
+// Explain converts a library error into a fault, whose message starts with the given operation name.
 // Unknown errors count as temporary.
 func Explain(doing string, err error) *core.Fault {
 	f := fault.Wrap(doing, err)
@@ -70,7 +70,7 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 		if len(f.Diagnostics) == 0 || f.Diagnostics[0].Message == "" {
 			return f
 		}
-		d := f.Diagnostics[0] // the health reason shows only the fault's message
+		d := f.Diagnostics[0] // copy the diagnostic into the message, because health reports show only the message
 		return settingFault(f.Code, "load "+d.Path+": "+d.Message, d.Path, d.Fix)
 	}
 	text := oneLine(hideSecrets(err.Error(), s.Token.Reveal(), s.Password.Reveal()))
@@ -121,7 +121,7 @@ func hideSecrets(text string, secrets ...string) string {
 	return text
 }
 
-// oneLine makes a server's text short and printable.
+// oneLine turns text from a server into a short, printable line.
 func oneLine(s string) string {
 	words := strings.FieldsFunc(strings.ToValidUTF8(s, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	return fmt.Sprintf("%.400s", strings.Join(words, " "))

@@ -41,7 +41,7 @@ type buffer interface {
 	Write([]byte)
 }
 
-// observe reports whether it has handled a log line.
+// observe handles the library's log lines that concern the guard, and reports whether this line was one.
 func (g *guard) observe(text string, fields liblog.Fields) bool {
 	switch chunk, removing := strings.CutPrefix(text, "Removing chunk message-id"); {
 	case removing:

@@ -21,13 +21,13 @@ type Link struct {
 	fail func(error) // shuts the client down
 
 	mu                 sync.Mutex
-	open               int // connections, including failed ones that the library has yet to close
+	open               int // the number of connections, including failed ones that the library has yet to close
 	up, wasUp, stopped bool
-	changed            chan struct{} // closed and replaced when up changes
+	changed            chan struct{} // closed and replaced when the link goes up or down
 	failure            *core.Fault   // why the last connection attempt failed
 	attempts           int
-	rejection          *core.Fault // see Rejection
-	refusals           []refusal   // oldest first
+	rejection          *core.Fault // the credential or certificate error that Rejection returns
+	refusals           []refusal   // the refusals recorded by Refuse, oldest first
 	report             func(pluginapi.LinkState)
 }
 
@@ -47,7 +47,7 @@ func (l *Link) Up() bool {
 	return l.up
 }
 
-// Await waits until Up equals up. It returns false if ctx is done first.
+// Await waits until the link is in the given state, up or down. It returns false if ctx is done first.
 func (l *Link) Await(ctx context.Context, up bool) bool {
 	for ctx.Err() == nil {
 		l.mu.Lock()
@@ -88,7 +88,7 @@ func (l *Link) Rejection() *core.Fault {
 }
 
 // Refuse reports the link as down until Accept is called, because a broker refuses a connection. The argument
-// "of" is the refused consumer or producer. Refuse does not affect Up. It returns why, marked as temporary.
+// "of" is the refused consumer or producer. Refuse does not affect Up. It returns the fault, marked as temporary.
 func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +115,7 @@ func (l *Link) Accept(of any) {
 	}
 }
 
-// Watch calls report with the current state and every change. It must not block.
+// Watch calls report with the current state and after every change. The callback must not block.
 func (l *Link) Watch(report func(pluginapi.LinkState)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,7 +129,7 @@ func (l *Link) stop() {
 	l.stopped = true
 }
 
-// dialed counts a connection, whether or not it was established. It must precede the
+// dialed counts a connection, whether or not it was established. It must be called before the
 // handshake, because the library may close a connection before it reports the failure.
 func (l *Link) dialed() {
 	l.mu.Lock()

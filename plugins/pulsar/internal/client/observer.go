@@ -35,14 +35,14 @@ type observer struct {
 	guard    guard
 	sockets  sockets
 	frozen   frozenBrokers
-	tokens   *tokenSource // nil without OAuth2
+	tokens   *tokenSource // the source of OAuth2 tokens; nil without OAuth2
 
 	maxMessageSize  atomic.Int32
 	listing         atomic.Pointer[listing]
-	denials         sync.Map // by topic: why a producer could not reconnect; see Client.ProducerRefusal
-	producers       sync.Map // by ID: the topic of each open producer
+	denials         sync.Map // maps a topic to the reason its producer could not reconnect; see Client.ProducerRefusal
+	producers       sync.Map // maps each open producer's ID to its topic
 	consumers       sync.Map // the set of *consumerWatch; see Client.OnDisconnect
-	closedConsumers sync.Map // by ID: consumers that a broker has closed; onDisconnect removes them
+	closedConsumers sync.Map // the IDs of consumers that a broker has closed; onDisconnect removes them
 	cursorQueries   sync.Map // the set of *cursorQuery; see Client.MarkDeletePosition
 	onForbidden     atomic.Pointer[func(topic.Name, *core.Fault)]
 }
@@ -87,7 +87,7 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 	}
 }
 
-// onDialed records a new connection. It closes one to a frozen broker at once, if another broker is up.
+// onDialed records a new connection. If it leads to a frozen broker while another is up, onDialed closes it.
 func (o *observer) onDialed(fields liblog.Fields) {
 	local, _ := fields["local_addr"].(*net.TCPAddr)
 	remote, _ := fields["remote_addr"].(*url.URL)
@@ -120,7 +120,7 @@ func (o *observer) onConnectFailure(text string, fields liblog.Fields) {
 	o.link.failed(f)
 }
 
-// consumerWatch waits for the disconnect of a consumer.
+// consumerWatch holds the callback to run when a consumer disconnects.
 type consumerWatch struct {
 	topic, subscription, name string
 	disconnected              func(byBroker bool)
@@ -136,7 +136,7 @@ func (o *observer) onDisconnect(fields liblog.Fields) {
 	}
 }
 
-// sendError is the broker's answer to a message that it has not stored.
+// sendError is the broker's response to a message that it did not store.
 type sendError interface {
 	GetProducerId() uint64
 	GetMessage() string

@@ -25,8 +25,8 @@ func (c *Client) ResetConnections() error { return c.events.sockets.reset() }
 // looked up among the process's file descriptors.
 type sockets struct {
 	mu    sync.Mutex
-	found map[int]socketID // by descriptor, which may since have been closed or reused
-	err   error            // why the latest connection cannot be reset
+	found map[int]socketID // the library's sockets by file descriptor; a descriptor may since have been reused
+	err   error            // the error, if any, that prevents resetting the latest connection
 }
 
 // socketID identifies a connection. It lacks the remote IP address, which the library does not log.
@@ -35,8 +35,8 @@ type socketID struct {
 	localPort, remotePort int
 }
 
-// add prepares a new connection for a reset, and returns its descriptor. The library cannot close
-// it during the call.
+// add sets up a new connection to discard unsent data on close, and returns its descriptor. The library
+// cannot close the connection during the call.
 func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID, found bool) {
 	remotePort, _ := strconv.Atoi(remote.Port()) // the port is valid, because the library has dialed it
 	id = socketID{local.IP.String(), local.Port, remotePort}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// connectPair returns both ends of a TCP connection, and registers ours with s.
+// connectPair returns both ends of a TCP connection, and registers the local end with s.
 func connectPair(t *testing.T, s *sockets) (ours, theirs net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

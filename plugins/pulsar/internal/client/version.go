@@ -19,7 +19,7 @@ const (
 // for new calls of AckID and discardCorruptedMessage.
 var testedVersions = []string{"v0.21.0"}
 
-// checkVersion warns unless the build has a tested library. info may be nil.
+// checkVersion warns unless the binary was built with a tested version of the library. info may be nil.
 func checkVersion(log *slog.Logger, info *debug.BuildInfo) {
 	if linked := linkedVersion(info); !slices.Contains(testedVersions, linked) {
 		log.Warn("this version of pulsar-client-go is untested; outages and lost messages may go unnoticed",
@@ -27,8 +27,8 @@ func checkVersion(log *slog.Logger, info *debug.BuildInfo) {
 	}
 }
 
-// linkedVersion returns the library's version, after the path of a fork or directory that
-// replaces it.
+// linkedVersion returns the library's version. If a fork or directory replaces the library, the result
+// starts with its path.
 func linkedVersion(info *debug.BuildInfo) string {
 	if info == nil {
 		return "unknown"

@@ -28,7 +28,7 @@ func TestUntestedLibraryGetsAWarning(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		info *debug.BuildInfo
-		want string // expected in the warning; "" for no warning
+		want string // text that the warning must contain; "" if no warning is expected
 	}{
 		"tested":               {build(tested, nil), ""},
 		"replaced by tested":   {build("v0.99.0", &debug.Module{Path: library, Version: tested}), ""},

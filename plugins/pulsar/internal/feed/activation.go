@@ -15,10 +15,10 @@ import (
 // flight at that moment arrives after the notice, and can even undo the rewind.
 type activation struct {
 	mu       sync.Mutex
-	active   bool          // the broker's latest notice made this consumer active
+	active   bool          // whether the broker's latest notice made this consumer active
 	dropping bool          // the latest message was dropped, so the broker must send it again
 	last     lib.MessageID // the latest message since the broker made this consumer active
-	start    lib.MessageID // the first such message, until it is verified or the broker rewinds
+	start    lib.MessageID // the first message since activation; nil once it is verified or the broker rewinds
 }
 
 // notify records the broker's notice that this consumer is active or inactive.
@@ -56,7 +56,7 @@ func (a *activation) unverified() lib.MessageID {
 	return a.start
 }
 
-// resolve marks start as checked. It reports false if a failover or a rewind has made start obsolete.
+// resolve marks the given first message as checked. It reports false if a failover or rewind has made it obsolete.
 func (a *activation) resolve(start lib.MessageID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

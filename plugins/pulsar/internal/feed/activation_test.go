@@ -12,7 +12,7 @@ import (
 
 func TestActivationDropsOrDoubtsMessagesBeforeTheRewind(t *testing.T) {
 	// An event is a notice from the broker ("active", "inactive") or the arrival of a message ("entry.index").
-	// In want, "?" marks a first message that may have overtaken older ones.
+	// In the expected output, "?" marks a first message that may have overtaken older ones.
 	for name, tt := range map[string]struct {
 		events, want string
 		wantDropping bool

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// ledgerTimeout is short, because the partition delivers nothing during the request.
+// ledgerTimeout limits a request for ledger times. It is short, because the partition delivers nothing meanwhile.
 const ledgerTimeout = 2 * time.Second
 
 // ledgerTimes caches the closing times of a partition's ledgers, from the admin API.

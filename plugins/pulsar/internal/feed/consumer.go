@@ -49,14 +49,14 @@ type consumer struct {
 	prefetch  prefetch
 	passing   sync.Mutex // held while a message moves from the library's queue to the intake.Lane
 	arrivals  arrivals
-	asking    atomic.Bool // lastMessageID is running, which makes the library call reconnecting without a disconnect
+	asking    atomic.Bool // true during lastMessageID, when the library calls the reconnecting method without a disconnect
 
 	activation activation
-	overlooked bool // the result of the previous replaceIfOverlooked check
+	overlooked bool // whether the last replaceIfOverlooked call found this consumer active but idle
 
 	tally        tally
 	cursor       sync.Mutex    // keeps a cumulative ack from reaching the broker after a seek
-	ackedThrough lib.MessageID // guarded by cursor
+	ackedThrough lib.MessageID // the position of the latest cumulative ack; guarded by the cursor mutex
 }
 
 func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
@@ -127,7 +127,7 @@ func (c *consumer) lastMessageID() lib.MessageID {
 	return last[0]
 }
 
-// onAckFailure replaces c if an ack timed out, because a broker ignores the acks of a consumer it has dropped.
+// onAckFailure replaces c if an ack timed out, because a broker ignores acks from a consumer that it has dropped.
 func (c *consumer) onAckFailure(err error) {
 	if why := client.Explain("ack", err); why.Code == core.FaultTimeout {
 		c.cancel(why)
@@ -149,7 +149,7 @@ func (c *consumer) onDisconnect(byBroker bool) {
 }
 
 // reconnecting is called when the library starts to reconnect. The library resets the returned policy on
-// success. Only a temporary subscription lets it reconnect, because a new consumer would lose the position.
+// success. Only temporary subscriptions use the library's reconnect, as a new consumer would lose their position.
 func (c *consumer) reconnecting() libbackoff.Policy {
 	if !c.partition.feed.config.Options.Temporary {
 		if !c.asking.Load() {
@@ -167,7 +167,7 @@ type reconnectPolicy struct {
 	consumer *consumer
 }
 
-// Next is called after a failed attempt. After a rejection it ends the consumer, so that the partition reports it.
+// Next is called after a failed attempt. If a broker rejected it, Next ends the consumer so that the error is reported.
 func (r reconnectPolicy) Next() time.Duration {
 	if why := r.consumer.partition.client.Link.Rejection(); why != nil {
 		r.consumer.cancel(why)
@@ -195,7 +195,7 @@ func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 		c.tally.queue(m.ID())
 	}
 	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
-	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary subscription's position
+	if err != nil && !f.config.Options.Temporary { // never resize a temporary subscription: a new consumer would lose its position
 		c.cancel(err)
 	}
 }

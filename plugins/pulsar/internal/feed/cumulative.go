@@ -27,13 +27,13 @@ type tally struct {
 	passed   int64                           // the number of entries passed on for delivery
 
 	first   lib.MessageID // the first received entry, until it is verified
-	doubted bool          // the broker may have skipped entries before the first one
+	doubted bool          // true if the broker may have skipped entries before the first received one
 
 	chunked []lib.MessageID // chunked messages that wait for a cumulative ack; see freeChunked
 }
 
 type receivedEntry struct {
-	number int64 // counts from 1, and restarts when the broker rewinds
+	number int64 // the entry's number in arrival order, from 1; restarts when the broker rewinds
 	chunks int64 // the number of chunks in the entry's message; 1 if it is not chunked
 }
 
@@ -64,8 +64,8 @@ func (t *tally) queue(id lib.MessageID) {
 	t.queued[id] = t.latest
 }
 
-// take records that a message has left the library's queue. passes means that its whole entry is passed on for
-// delivery. take reports whether that holds for all entries up to this one, so that a cumulative ack is safe.
+// take records that a message has left the library's queue. The argument passes is true if its whole entry goes on
+// to delivery. take reports whether all entries up to this one have done so, which makes a cumulative ack safe.
 func (t *tally) take(id lib.MessageID, passes bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -147,8 +147,8 @@ func (c *consumer) verifyFirstEntry() {
 	}
 }
 
-// checkNothingSkipped returns nil if the compacted view has no unacked entry before first. It checks with
-// a reader, because a reader has its own cursor, which a failover does not move.
+// checkNothingSkipped returns nil if the compacted view has no unacked entry before the given one. It checks
+// with a Pulsar reader, because a reader has its own cursor, which a failover does not move.
 func (c *consumer) checkNothingSkipped(first lib.MessageID) error {
 	p := c.partition
 	acked := p.client.MarkDeletePosition(c.lastMessageID)

@@ -47,7 +47,7 @@ func TestCumulativeAckPassesOnlyEntriesThatReachedTheLane(t *testing.T) {
 }
 
 func TestConsumerSendsNoCumulativeAckAfterItsSeek(t *testing.T) {
-	c := &consumer{} // has no library consumer, so sending the ack would panic
+	c := &consumer{} // there is no library consumer, so any attempt to send the ack panics
 	c.ctx, c.cancel = context.WithCancelCause(t.Context())
 	c.cancel(errSeek)
 	if err := c.ackThrough(lib.NewMessageID(7, 0, -1, 0)); err == nil {

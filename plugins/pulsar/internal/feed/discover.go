@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// discover follows added and removed partitions until the feed ends.
+// discover watches for added and removed partitions until the feed ends.
 func (f *Feed) discover() {
 	c := f.config.Client
 	failing := false

@@ -37,7 +37,7 @@ type Config struct {
 	Pattern *topic.Pattern            // set instead of Topics for a pattern subscription
 	Intake  intake.Config
 
-	ChunkTimeout time.Duration // for tests; 0 is the default
+	ChunkTimeout time.Duration // overrides the timeout for incomplete chunked messages in tests; 0 for the default
 }
 
 // Feed is an open subscription.
@@ -48,11 +48,11 @@ type Feed struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	skipped map[string]bool // matching topics that cannot be read; owned by discovery
+	skipped map[string]bool // topics that match the pattern but cannot be read; used only by discovery
 	count   atomic.Int64    // the number of partitions
 
 	problems problems
-	stats    atomic.Pointer[pluginapi.Stats] // nil until the first measurement
+	stats    atomic.Pointer[pluginapi.Stats] // the latest statistics; nil until the first measurement
 
 	mu         sync.Mutex
 	partitions map[topic.Name]*partition
@@ -68,7 +68,7 @@ func Open(ctx context.Context, c Config) (*Feed, error) {
 	}
 	f.ctx, f.cancel = context.WithCancel(c.Client.Context())
 	if err := f.start(ctx); err != nil {
-		_ = f.Close(ctx) // err is the more useful error
+		_ = f.Close(ctx) // ignore a failure to close, because err is more useful
 		return nil, cmp.Or(context.Cause(c.Client.Context()), err)
 	}
 	f.running.Go(f.discover)

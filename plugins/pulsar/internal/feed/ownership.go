@@ -22,8 +22,8 @@ import (
 // long enough to outlast a busy machine's pauses.
 const OwnershipTime = 9 * time.Second
 
-// activationCheck is how often a standby consumer checks whether it is still dropping messages. It is
-// well above the broker's default failover delay of one second.
+// activationCheck is how often a standby consumer checks whether it is still dropping messages. The interval
+// is well above the broker's default failover delay of one second.
 const activationCheck = 5 * time.Second
 
 var (
@@ -51,7 +51,7 @@ func (p *partition) awaitsActivation() bool {
 
 // admit reports whether to keep a received message. If the broker has rewound, it drops the earlier ones.
 func (c *consumer) admit(id lib.MessageID) bool {
-	// After a rewind, verifyStart is skipped, so only this lock keeps stale messages from being delivered.
+	// Hold the lock so that no stale message is delivered after a rewind, when verifyStart no longer checks.
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)
@@ -108,7 +108,7 @@ func (c *consumer) watchActivation() {
 
 // replaceIfOverlooked replaces a consumer that the admin API lists as active twice in a row, although the
 // broker has sent it neither an activation notice nor messages. Pulsar 4.0 does that if the previous consumer
-// left just as it became active. remote is nil if the admin API has not answered.
+// left at the moment of its own activation. remote is nil if the admin API has not answered.
 func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	config := &c.partition.feed.config
 	if !config.Intake.Failover || config.Options.Temporary {
@@ -131,7 +131,7 @@ func (c *consumer) unannounced() string {
 	return c.partition.Scope + " delivers messages, but the broker has not completed the failover; unload the topic, or use the type key_shared"
 }
 
-// startOver drops the prefetched messages, and calls end to void those that were already passed on for delivery.
+// startOver drops the prefetched messages, then calls the callback to void those already queued for delivery.
 func (c *consumer) startOver(end func()) {
 	c.passing.Lock()
 	defer c.passing.Unlock()
@@ -163,8 +163,8 @@ func (f *Feed) ConfirmConsumers(ctx context.Context) error {
 	return failure
 }
 
-// confirm makes a round trip that reads nothing from the broker's storage: it acks a position
-// before the first message. A partition without a consumer has no messages.
+// confirm checks that the broker still accepts the consumer. It acks a position before the first message, so
+// the broker reads nothing from storage. A partition without a consumer has no messages, and needs no check.
 func (p *partition) confirm() error {
 	if p.consumer.Load() == nil {
 		return nil

@@ -12,9 +12,9 @@ import (
 const (
 	// readAhead is how much work a slow consumer prefetches. It covers a round trip to a distant broker.
 	readAhead = 100 * time.Millisecond
-	// paceSample is the sample size. A consumer that takes this many messages within readAhead counts as fast.
+	// paceSample is the number of messages in one sample. A consumer is fast if it takes that many within readAhead.
 	paceSample = 32
-	// paceFactor is the factor by which the queue size must be wrong to justify a new consumer.
+	// paceFactor is how many times too large or too small the queue must be before the consumer is replaced.
 	paceFactor = 4
 )
 
@@ -28,8 +28,8 @@ type pace struct {
 
 	taken      int
 	waited     time.Duration // time spent waiting for the host to take messages in this sample
-	perMessage time.Duration // the average wait in the last sample
-	slow       int           // consecutive slow samples
+	perMessage time.Duration // the average wait per message in the last sample
+	slow       int           // the number of consecutive samples in which the host was slow
 	notBefore  time.Time
 }
 

@@ -41,17 +41,17 @@ type partition struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	seeks    chan seekRequest
-	consumer atomic.Pointer[consumer] // nil between consumers
+	consumer atomic.Pointer[consumer] // the current consumer; nil while it is being replaced
 	// unannounced is true from when watchActivation replaces a consumer until the broker picks an active one.
 	unannounced atomic.Bool
 
 	// Used only by the run goroutine.
 	queueSize    int
 	pace         pace
-	standIn      lib.Consumer // keeps the subscription in use while the consumer is replaced
+	standIn      lib.Consumer // a placeholder that keeps the subscription in use while the consumer is replaced
 	warnedAt     time.Time
 	ledgers      ledgerTimes
-	doubtedStart lib.MessageID // see verifyStart
+	doubtedStart lib.MessageID // the first message that verifyStart last could not verify
 }
 
 func newPartition(f *Feed, s *message.Source) *partition {
@@ -142,8 +142,8 @@ func (p *partition) resubscribe() bool {
 	return false
 }
 
-// isProblem reports whether a failure to subscribe marks the subscription as down. tried is how long the
-// partition has been retrying.
+// isProblem reports whether a failure to subscribe marks the subscription as down. The duration is how long
+// the partition has been retrying.
 func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 	config := &p.feed.config
 	switch {
@@ -182,7 +182,7 @@ func (p *partition) consume(c *consumer) {
 				continue
 			}
 			c.verifyFirstEntry()
-			// followPace adds a durable placeholder consumer, which cannot join a temporary subscription.
+			// Skip temporary subscriptions, because the durable placeholder consumer that followPace adds cannot join them.
 			if p.pass(c, m.Message, &entry) && p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
 				p.followPace(c)
 			}

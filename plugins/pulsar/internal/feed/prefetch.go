@@ -9,8 +9,8 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 )
 
-// Resizing the library's queue takes a new consumer, which causes redeliveries. These
-// margins keep it rare.
+// Resizing the library's queue requires a new consumer, which causes redeliveries. These
+// margins make resizing rare.
 const (
 	shrinkFactor = 4      // shrink when the queue holds this many times its byte budget
 	growFactor   = 8      // grow when this many times more messages would fit
@@ -31,13 +31,13 @@ type prefetch struct {
 	size, maxSize int // the queue's capacity, and its limit
 
 	mu                    sync.Mutex
-	messages, bytes       int64 // the totals currently in the queue
+	messages, bytes       int64 // the number and total size of the messages in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
 	next                  map[lib.MessageID]lib.MessageID // for each queued message that is not stale, the next ID in its batch or nil
 }
 
-// add records a received message. It returns a resizeError if the queue size does not suit budget, in bytes.
+// add records a received message. It returns a resizeError if the queue size does not suit the byte budget.
 func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,8 +68,8 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 	return nil
 }
 
-// take records that m left the queue. It returns the next message of its batch, or nil. current is
-// false if m arrived before the last call of clear, or was not added.
+// take records that m left the queue. It returns the next message of m's batch, or nil. The result current
+// is false if m was never added, or arrived before the last call of the method clear.
 func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,7 @@ func (p *prefetch) clear() {
 	p.messages, p.bytes, p.last, p.next = 0, 0, nil, nil
 }
 
-// continuesBatch reports whether id comes later in the same entry as earlier, which may be nil.
+// continuesBatch reports whether id follows the other ID within one entry. The other ID may be nil.
 func continuesBatch(id, earlier lib.MessageID) bool {
 	return sameEntry(id, earlier) && id.BatchIdx() > earlier.BatchIdx()
 }

@@ -11,7 +11,7 @@ import (
 type problems struct {
 	mu     sync.Mutex
 	list   []problem
-	report func(error) // nil until ReportProblem
+	report func(error) // reports the problem to the host; nil until ReportProblem is called
 }
 
 type problem struct {

@@ -102,7 +102,7 @@ func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consume
 }
 
 // move performs a seek with c, which must not be used again. After a seek, a library consumer silently acks
-// redeliveries that precede the target. After a failed seek, it stays paused.
+// redeliveries that precede the target. After a failed seek, that consumer stays paused.
 func (p *partition) move(c *consumer, r seekRequest) error {
 	c.cancel(errSeek)
 	err := client.Do(r.ctx, func() error {
@@ -114,7 +114,7 @@ func (p *partition) move(c *consumer, r seekRequest) error {
 		return client.Explain(p.Scope, err)
 	}
 	p.lane.Clear()
-	if err != nil { // the broker may have received the request
+	if err != nil { // the broker may have performed the seek despite the error
 		return &pluginapi.PartlyMovedError{Err: client.Explain(p.Scope, err)}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
 
-// maxTurn is how many entries in a row a broker gives to one of several consumers, by default.
+// maxTurn is how many consecutive entries a broker sends to one consumer, by default, before it picks another.
 const maxTurn = 20
 
 // The broker's limits of unacked messages.
@@ -28,8 +28,8 @@ type arrivals struct {
 
 	mu     sync.Mutex
 	newest lib.MessageID
-	streak int  // the number of consecutive entries that end at newest
-	moved  bool // a new entry has arrived since the last call of sample
+	streak int  // the length of the gapless run of entries that ends at a.newest
+	moved  bool // whether a new entry has arrived since the last call of the method sample
 }
 
 func (a *arrivals) add(m lib.Message) {
@@ -39,7 +39,7 @@ func (a *arrivals) add(m lib.Message) {
 	if !follows(id, a.newest) {
 		return
 	}
-	// A new ledger starts at entry 0.
+	// Entry 0 starts a new ledger, so it does not count as a gap.
 	if a.newest == nil || id.EntryID() != 0 && (id.LedgerID() != a.newest.LedgerID() || id.EntryID() != a.newest.EntryID()+1) {
 		a.streak = 0
 	}
@@ -54,7 +54,7 @@ func (a *arrivals) sample() (newest lib.MessageID, streak int, moved bool) {
 	return a.newest, a.streak, moved
 }
 
-// follows reports whether id is in a later entry than earlier, which may be nil.
+// follows reports whether id is in a later entry than the other ID, which may be nil.
 func follows(id, earlier lib.MessageID) bool {
 	if earlier == nil || id.LedgerID() > earlier.LedgerID() {
 		return true
@@ -62,7 +62,7 @@ func follows(id, earlier lib.MessageID) bool {
 	return id.LedgerID() == earlier.LedgerID() && id.EntryID() > earlier.EntryID()
 }
 
-// sameEntry reports whether id and other are in the same entry. other may be nil.
+// sameEntry reports whether two IDs are in the same entry. The second ID may be nil.
 func sameEntry(id, other lib.MessageID) bool {
 	return other != nil && id.LedgerID() == other.LedgerID() && id.EntryID() == other.EntryID()
 }

@@ -7,7 +7,7 @@ import "container/list"
 // A topic's compacted view ignores individual acks, and nobody acks the messages that compaction has
 // removed. Under Config.Cumulative, each partition therefore acks everything before its oldest unfinished entry.
 //
-// The acks of later entries wait. Otherwise the broker would redeliver a key's compacted value
+// The acks of later entries are held back. Otherwise the broker would redeliver a key's compacted value
 // without the newer ones. Only an entry that has no Message.AckThrough is acked individually.
 
 // cumulativeAcks finds the newest cumulative ack that covers no unfinished entry.

@@ -14,7 +14,7 @@ import (
 )
 
 func TestCumulativeAckStopsBeforeTheOldestUnfinishedMessage(t *testing.T) {
-	// Of three entries, only one message in the second is unacked. Each case settles it in a different way.
+	// There are three entries. All messages are acked except one in the second entry, whose fate varies by case.
 	for name, c := range map[string]struct {
 		decide func(f *fixture, handle any)
 		want   int64 // the number of entries that the cumulative ack covers
@@ -59,7 +59,8 @@ func TestCumulativeAckStopsBeforeTheOldestUnfinishedMessage(t *testing.T) {
 	}
 }
 
-// newCumulativeFixture sends entries of the given sizes, and counts those that are acked cumulatively.
+// newCumulativeFixture sends entries of the given sizes. The returned counter holds the number of entries that
+// the latest cumulative ack covers.
 func newCumulativeFixture(t *testing.T, sizes ...int32) (*fixture, *atomic.Int64) {
 	in := intake.New(intake.Config{Profile: ordered, KeepOrder: true, Cumulative: true})
 	f := &fixture{in, t, newModelServer(nil, false, true), map[any]string{}}

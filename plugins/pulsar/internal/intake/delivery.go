@@ -21,20 +21,20 @@ const (
 	released        // released by the host without an ack; the ack timeout will retry it
 )
 
-// delivery is one attempt at a message, and the handle that the host settles.
+// delivery is one attempt at a message. A pointer to it is the handle that the host settles.
 type delivery struct {
-	entry    *entry // nil on non-persistent topics
+	entry    *entry // the entry that holds the message; nil on non-persistent topics
 	id       lib.MessageID
-	content  pluginapi.Delivery // kept after Receive only for ordered retries
+	content  pluginapi.Delivery // the message for the host; kept after Receive only for ordered retries
 	size     int
 	arrival  uint64 // the sort key for the queue; unchanged by a rewind
 	state    state
 	deadline time.Time
 	element  *list.Element // the delivery's element in Intake.inFlight
-	rewound  bool          // void because an earlier message was retried
+	rewound  bool          // true if the delivery was voided because an earlier message was retried
 	acked    bool
 
-	reassigned bool // void because another consumer may now have the message
+	reassigned bool // true if the delivery was voided because another consumer may now have the message
 }
 
 func (d *delivery) outstanding() bool { return d.state == delivered || d.state == held }

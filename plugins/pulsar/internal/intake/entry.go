@@ -18,17 +18,17 @@ type entry struct {
 	id    entryID
 	epoch int // the value of Lane.epoch when the entry arrived
 	slots []slot
-	live  int // deliveries that are not finished
-	busy  int // deliveries that are queued or being handled
+	live  int // the number of unfinished deliveries
+	busy  int // the number of deliveries that are queued or being handled
 
 	retried   bool        // the entry has been retried, so the broker has a redelivery count for it
-	nacked    bool        // a nack was sent, and the entry has not returned yet
-	nackTimer *time.Timer // set while a nack waits for busy deliveries
+	nacked    bool        // a nack was sent, and the entry has not been redelivered yet
+	nackTimer *time.Timer // runs while a nack waits for the entry's other deliveries to be settled
 
 	scheduled bool // the entry is in Lane.acks
-	sending   bool // its acks await confirmation
-	deferred  bool // its acks wait for the rest of the batch
-	behind    bool // its acks wait for an earlier batch
+	sending   bool // the entry's acks were sent and await confirmation
+	deferred  bool // the entry's acks are held back until the rest of the batch is acked
+	behind    bool // the entry's acks are held back until an earlier batch is acked
 
 	// Used only with Config.Cumulative.
 	unfinished *list.Element // the entry's element in cumulativeAcks.unfinished
@@ -40,7 +40,7 @@ type entry struct {
 
 // slot is one message of an entry.
 type slot struct {
-	id      lib.MessageID // the ID in the latest delivery from the broker; nil if the broker omitted the message as acked
+	id      lib.MessageID // the message's ID in its latest delivery; nil if the broker left it out because it was acked
 	current *delivery
 	acked   bool
 }

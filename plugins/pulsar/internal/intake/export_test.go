@@ -2,7 +2,7 @@
 
 package intake
 
-// Leftovers returns the unfinished deliveries and the bytes still accounted for.
+// Leftovers returns the number of unfinished deliveries, and the number of bytes that the Intake still counts.
 func (in *Intake) Leftovers() (deliveries, size int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -24,10 +24,10 @@ import (
 
 // Partitions stop accepting messages at these limits.
 const (
-	maxQueued      = 256      // messages waiting for Receive
+	maxQueued      = 256      // the number of messages waiting for Receive
 	maxQueuedBytes = 1 << 20  // total size of the messages waiting for Receive
 	maxRetained    = 64 << 20 // bytes kept for ordered retries
-	maxUnconfirmed = 1 << 16  // entries with unconfirmed acks
+	maxUnconfirmed = 1 << 16  // the number of entries with unconfirmed acks
 )
 
 // flushTimeout bounds the wait for ack confirmations at a seek or shutdown.
@@ -35,12 +35,12 @@ const flushTimeout = 2 * time.Second
 
 // Config configures an [Intake].
 type Config struct {
-	Profile    core.Capabilities // Profile.MaxHold is the ack timeout
+	Profile    core.Capabilities // the subscription's capabilities; Profile.MaxHold is the ack timeout
 	Prefetch   int               // limits the queued messages, if it is below maxQueued
-	Shared     bool              // other consumers could take the queued messages, so queue only one window
+	Shared     bool              // the subscription is shared, so queue at most one window and leave the rest to others
 	Failover   bool              // the broker can make another consumer the active one
 	KeepOrder  bool              // each key's newest message must be handled last; see order.go
-	Cumulative bool              // needs KeepOrder; see cumulative.go
+	Cumulative bool              // ack cumulatively; needs KeepOrder; see cumulative.go
 	BatchWait  time.Duration     // how long a nack waits for the rest of its batch
 }
 
@@ -52,8 +52,8 @@ type Intake struct {
 
 	mu                                 sync.Mutex
 	lanes                              map[*Lane]struct{}
-	queue                              []*delivery // waiting for Receive; may include finished ones
-	unsorted                           bool        // a rewind has appended to queue, which must be sorted again
+	queue                              []*delivery // deliveries waiting for Receive; may include finished ones
+	unsorted                           bool        // true if a rewind has appended to the queue, which must be sorted again
 	inFlight                           list.List   // holds *delivery values, in order of ack deadline
 	voids                              []*delivery // void deliveries that Receive has not reported yet
 	arrivals                           uint64

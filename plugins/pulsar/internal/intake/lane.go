@@ -18,8 +18,8 @@ import (
 
 // Acks are remembered for a while, to filter out redeliveries.
 const (
-	duplicateWindow = 10 * time.Second // for redeliveries that were already in transit when the ack was sent
-	batchMemory     = 10 * time.Minute // for partly acked batches
+	duplicateWindow = 10 * time.Second // how long to remember an ack, since a redelivery may already be in transit
+	batchMemory     = 10 * time.Minute // how long to remember the acks of a partly acked batch
 	maxRemembered   = 1 << 16          // the limit on remembered messages
 )
 
@@ -90,8 +90,8 @@ func (l *Lane) Blocked() <-chan struct{} {
 }
 
 // Unfinished returns how many of the partition's messages are unsettled, and a channel that is closed when that
-// may have changed. ok is false if some wait for a delay or a redelivery. A consumer without unfinished
-// messages can be replaced without causing duplicates.
+// may have changed. ok is false if any message is waiting for a delay or a redelivery. A consumer without
+// unfinished messages can be replaced without causing duplicates.
 func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
@@ -186,7 +186,7 @@ func (l *Lane) Disconnect() {
 	}
 	l.disconnected = true
 	for _, e := range l.entries {
-		// The entry's acks are confirmed, so it is redelivered only if another consumer seeks.
+		// Forget fully acked entries. The broker redelivers one only after a seek, and then it must not be filtered out.
 		if e.remembered != nil && e.complete() {
 			l.forget(e)
 		}
@@ -224,7 +224,7 @@ func (l *Lane) Dismiss() {
 	l.dropAcks()
 }
 
-// dropAcks is like clear, but also refuses late acks.
+// dropAcks is like the method clear, but also makes later acks of the voided deliveries fail.
 func (l *Lane) dropAcks() {
 	l.clear()
 	l.epoch++

@@ -26,7 +26,7 @@ type modelID struct {
 func (i modelID) String() string { return fmt.Sprintf("7:%d:%d", i.entry, i.batch) }
 
 type modelEntry struct {
-	acked []bool // one element per message in the entry
+	acked []bool // whether each message in the entry is acked
 	sent  bool
 	count uint32 // the redelivery count
 }

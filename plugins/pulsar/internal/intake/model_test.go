@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	modelSeeds = 100 // random runs for each kind of server
+	modelSeeds = 100 // the number of random runs for each kind of server
 	modelSteps = 200
 )
 
@@ -27,7 +27,7 @@ type model struct {
 	s     *modelServer
 	in    *intake.Intake
 	held  []any // deliveries that the host holds
-	voids []any // void deliveries, which the host may still ack late
+	voids []any // voided deliveries, which the host may still ack late
 	of    map[any]modelID
 	live  map[modelID]any
 	acked map[modelID]bool // messages whose ack Settle or AckLate has accepted
@@ -67,7 +67,7 @@ func runModel(t *testing.T, seed uint64, counts, indexes bool) {
 	for range modelSteps {
 		m.step()
 		if r.IntN(3) == 0 {
-			synctest.Wait() // lets acks reach the server
+			synctest.Wait() // wait until the acks have reached the server
 		}
 	}
 	m.drain()
@@ -241,7 +241,7 @@ func (m *model) drain() {
 		}
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)
 		m.in.Flush(ctx)
-		<-ctx.Done() // advances the fake clock
+		<-ctx.Done() // blocking here advances the fake clock
 		cancel()
 		if time.Now().After(limit) || m.t.Failed() {
 			m.t.Errorf("the server has %d entries that are not acked", len(m.s.entries))

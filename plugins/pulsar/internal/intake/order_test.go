@@ -23,7 +23,7 @@ type orderModel struct {
 	in     *intake.Intake
 	saved  [][]bool // the acks that survive a crash
 
-	keys      map[string]int // by payload
+	keys      map[string]int // maps each payload to its key
 	newest    [3]string      // the last published payload of each key
 	handled   [3]string      // the last handled payload of each key
 	delivered [3][]pluginapi.Delivery

@@ -50,7 +50,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 		return pluginapi.ResultStale
 	}
 	if !d.outstanding() {
-		e = l.entry(d.id) // d's original entry may no longer be tracked
+		e = l.entry(d.id) // look the entry up again, because d's original entry may have been forgotten
 		l.expectDuplicates()
 	}
 	s := e.slot(d.id)

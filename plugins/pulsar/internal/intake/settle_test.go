@@ -35,10 +35,10 @@ type fixture struct {
 	*intake.Intake
 	t      *testing.T
 	server *modelServer
-	names  map[any]string // by handle
+	names  map[any]string // maps each delivery's handle to its "entry:index" name
 }
 
-// run publishes entries of the given sizes, and calls test.
+// run publishes entries of the given sizes, then calls the test function.
 func run(t *testing.T, profile core.Capabilities, sizes []int32, test func(*testing.T, *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -51,7 +51,7 @@ func run(t *testing.T, profile core.Capabilities, sizes []int32, test func(*test
 	})
 }
 
-// runBoth runs test with one message on a shared and on an ordered subscription.
+// runBoth runs a one-message test twice: on a shared subscription and on an ordered one.
 func runBoth(t *testing.T, timeout time.Duration, test func(*testing.T, *fixture)) {
 	for name, profile := range map[string]core.Capabilities{"shared": shared, "ordered": ordered} {
 		profile.MaxHold = timeout
@@ -59,14 +59,14 @@ func runBoth(t *testing.T, timeout time.Duration, test func(*testing.T, *fixture
 	}
 }
 
-// expect checks which deliveries and voids are ready now, and returns the deliveries' handles. In want,
-// a delivery is written as "entry:index", and a void as "-entry:index".
+// expect checks which deliveries and voids are ready now, and returns the deliveries' handles. The expected
+// string lists a delivery as "entry:index", and a void as "-entry:index".
 func (f *fixture) expect(want string) (handles []any) {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(f.t.Context())
 	cancel()
 	var got []string
-	for range 2 { // the first Receive can cause a nack, whose redelivery the second one gets
+	for range 2 { // the first Receive can cause a nack, and the second then gets the redelivery
 		synctest.Wait()
 		f.server.send(plenty.Messages)
 		f.server.arrive()
@@ -87,7 +87,7 @@ func (f *fixture) expect(want string) (handles []any) {
 	return handles
 }
 
-// expectAfter checks that want is ready after exactly d.
+// expectAfter checks that the expected deliveries and voids become ready after exactly d.
 func (f *fixture) expectAfter(d time.Duration, want string) []any {
 	f.t.Helper()
 	time.Sleep(d - 1)
@@ -192,7 +192,7 @@ func TestRewindSkipsHeldMessages(t *testing.T) {
 	run(t, ordered, []int32{1, 1, 1, 1}, func(_ *testing.T, f *fixture) {
 		ds := f.expect("0:0 1:0 2:0 3:0")
 		f.Hold(ds[2:3])
-		f.requeue(ds[1], ds[3], ds[0]) // requeueing ds[1] already queues ds[3] again
+		f.requeue(ds[1], ds[3], ds[0]) // requeueing ds[1] also redelivers the later ds[3], so the second requeue is redundant
 		again := f.expect("0:0 1:0 3:0")
 		f.requeue(ds[2])
 		f.finish(append(f.expect("-3:0 2:0 3:0"), again[:2]...)...)

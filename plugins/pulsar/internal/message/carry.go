@@ -22,7 +22,7 @@ import (
 // the length-prefixed topic, key and ordering key.
 const (
 	carryPrefix   = "P\x01"
-	maxCarriedKey = 64 << 10 // a longer key travels only as a header
+	maxCarriedKey = 64 << 10 // the longest key that a carry stores; a longer one is kept only in its header
 )
 
 func appendCarry(dst []byte, m lib.Message, name string, id topic.ID) []byte {

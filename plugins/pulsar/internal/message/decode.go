@@ -28,7 +28,7 @@ type Source struct {
 	LedgerClosed func(ledger int64) (_ time.Time, known bool)
 
 	references map[writer]string
-	forgetAt   time.Time // when to clear references; set if one was built without its ledger's closing time
+	forgetAt   time.Time // when to clear the references cache; set if a reference lacks its ledger's closing time
 }
 
 // NewSource returns the source for partition n, whose messages are delivered under name.
@@ -114,7 +114,7 @@ const maxHeaders = 64 << 10
 // framePadding is how far the library lets a frame exceed the broker's size limit.
 const framePadding = 10 << 10
 
-// Unreadable returns why m must not reach a handler, or "".
+// Unreadable returns the reason why m must not reach a handler, or "" if m is readable.
 //
 // If a producer omits the uncompressed size, the library returns only the last chunk
 // of a message. A payload is provably complete if it is larger than any chunk can be,

@@ -37,8 +37,8 @@ const (
 
 // Properties that handlers never see.
 const (
-	emptyProperty = "x-longshore-empty" // the library discards empty messages without a property
-	sizeProperty  = "x-longshore-size"  // proves that a chunked payload is complete
+	emptyProperty = "x-longshore-empty" // added to empty messages, which the library discards unless they have a property
+	sizeProperty  = "x-longshore-size"  // holds the payload's size, to prove that a chunked payload is complete
 
 	checksumProperty = "x-longshore-schema-crc" // a checksum of the payload that core.SchemaHeader describes
 )
@@ -112,7 +112,7 @@ func setHeader(out *lib.ProducerMessage, h core.Header) error {
 	return nil
 }
 
-// is compares header names, ignoring ASCII case.
+// is reports whether two header names are equal, ignoring ASCII case.
 func is(name, ours string) bool { return len(name) == len(ours) && strings.EqualFold(name, ours) }
 
 func setProperty(out *lib.ProducerMessage, name, value string) {

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// storedCarry is a carry as journals store it, so its format must not change.
+// storedCarry is an encoded Carry value. Journals store such values, so the format must not change.
 const storedCarry = "P\x01\x0e\x10\x01\x01\x05\x01t\x01k\x01\xff"
 
 func TestStoredCarryRestoresTheOriginal(t *testing.T) {

@@ -43,8 +43,8 @@ type Entry struct {
 	checksum          uint32
 	metadata, payload []byte
 
-	present uint32                       // a bit for each field number
-	numbers [fieldChunkedSize + 1]uint64 // the varint fields
+	present uint32                       // a bit for each metadata field that is present, by field number
+	numbers [fieldChunkedSize + 1]uint64 // the values of the varint fields, by field number
 	uuid    []byte
 }
 
@@ -108,7 +108,7 @@ func (e *Entry) Repair() []byte {
 		// Make the UUID unique, because a restarted producer with a fixed name reuses its UUIDs. If a redelivery
 		// interleaved two such messages, the library would ack the chunks of one as duplicates.
 		uuid := fmt.Appendf(nil, "%s/%d", e.uuid, e.numbers[fieldChunkedSize])
-		if bytes.Contains(e.metadata, []byte(sizeProperty)) { // only for longshore's chunks; other clients may give each chunk its own time
+		if bytes.Contains(e.metadata, []byte(sizeProperty)) { // add the time only for longshore's chunks; other clients may vary it per chunk
 			uuid = fmt.Appendf(uuid, "/%d", e.numbers[fieldPublishTime])
 		}
 		return e.with(appendField(nil, fieldUUID, uuid), e.payload)
@@ -130,7 +130,7 @@ func (e *Entry) empty() bool {
 	return len(e.payload) == 0 || e.numbers[fieldCompression] != 0 && e.has(fieldUncompressedSize) && len(e.payload) <= maxFraming
 }
 
-// with returns the entry with additional metadata fields and another payload. It returns
+// with returns a copy of the entry with additional metadata fields and another payload. It returns
 // nil for a corrupt entry, which must not get a valid checksum.
 func (e *Entry) with(fields, payload []byte) []byte {
 	table := crc32.MakeTable(crc32.Castagnoli)

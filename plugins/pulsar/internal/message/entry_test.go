@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// entry encodes an entry with a valid checksum. fields adds varints to metadata, as pairs of number and value.
+// entry encodes an entry with a valid checksum. Each pair in fields is the protobuf field number and value of
+// a varint to append to the metadata.
 func entry(payload string, metadata []byte, fields ...uint64) []byte {
 	for pair := range slices.Chunk(fields, 2) {
 		metadata = protowire.AppendVarint(protowire.AppendTag(metadata, protowire.Number(pair[0]), protowire.VarintType), pair[1])

@@ -27,7 +27,7 @@ type SchemaVersion struct {
 // has a time at which the schema was in use.
 type Reference struct {
 	SchemaVersion
-	InUse time.Time // optional
+	InUse time.Time // a time at which the schema was in use; optional
 }
 
 // ParseReference parses a reference, which any producer may have written.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// ClockSkew is the clock tolerance: a version may be registered this long after a reference's time.
+	// ClockSkew is the clock tolerance: a schema version may be registered this long after Reference.InUse.
 	ClockSkew = time.Minute
 	// maxClockLag is the extra tolerance for a producer with a slow clock. It is short, because an open ledger
 	// can also hold messages of a deleted schema, if the topic was not unloaded.
@@ -36,9 +36,9 @@ type writer struct {
 
 // schemaOf returns the value of [core.SchemaHeader] for m, or "".
 //
-// A copy, dead letter or forward has the reference of its original in a property. That takes
-// precedence, because the "schema" option labels a payload without converting it. The property does
-// not count if another client has put it on a new payload, or if it is from another cluster.
+// A retry copy, dead letter or forwarded message has its original's reference in a property. That reference
+// takes precedence, because the "schema" option labels a payload without converting it. The property is
+// ignored if another client has put it on a new payload, or if it is from another cluster.
 func (s *Source) schemaOf(m lib.Message) string {
 	properties := m.Properties()
 	if inherited := properties[core.SchemaHeader]; inherited != "" && !m.IsReplicated() && properties[checksumProperty] == checksum(m.Payload()) {

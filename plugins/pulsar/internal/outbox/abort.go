@@ -39,7 +39,7 @@ func (o *Outbox) Abort(ctx context.Context) error {
 	}
 }
 
-// hasClosingProducer reports whether the library can still send a message that has failed.
+// hasClosingProducer reports whether a producer is still closing, and so could resend a failed message.
 func (o *Outbox) hasClosingProducer() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -23,10 +23,10 @@ import (
 // post is a message that awaits its receipt.
 type post struct {
 	message  *lib.ProducerMessage
-	done     func(pluginapi.Receipt)           // nil once the message has its receipt
-	check    func(context.Context) *core.Fault // may be nil
+	done     func(pluginapi.Receipt)           // receives the receipt; nil once it has been called
+	check    func(context.Context) *core.Fault // runs just before the send and can refuse the message; may be nil
 	addedAt  time.Time
-	producer *producer // set once the message is passed to the library
+	producer *producer // the producer that sends the message; nil until the message is passed to the library
 }
 
 // lane publishes to one destination, in order. It applies publish_timeout itself,
@@ -43,10 +43,10 @@ type lane struct {
 	refused bool // this lane has called Link.Refuse, so the link is reported as down
 
 	// Guarded by Outbox.mu.
-	posts    []*post     // oldest first; the first has no receipt yet
-	sent     int         // how many elements of posts the run goroutine has taken
-	timer    *time.Timer // set while a timeout check is due
-	obstacle *core.Fault // why no producer could be created
+	posts    []*post     // the queued messages, oldest first; the first one has no receipt yet
+	sent     int         // how many of the queued messages the run goroutine has taken
+	timer    *time.Timer // triggers the next timeout check; nil if none is scheduled
+	obstacle *core.Fault // the reason why the lane has no producer, if any
 	usedAt   time.Time
 	movedAt  time.Time // when the oldest message was last confirmed
 }
@@ -81,7 +81,7 @@ func (l *lane) run() {
 	l.setObstacle(nil)
 	link, delays := o.client.Link, client.Backoff()
 	defer link.Accept(l)
-	// If refused, reconnect without waiting for a message, because the host sends none while the link is down.
+	// After a refusal, reconnect without waiting for a message, because the host sends none while the link is down.
 	for l.refused && link.Await(l.ctx, true) || l.await(l.ctx, nil) {
 		p, err := newProducer(l.ctx, o.client, l.to)
 		if err != nil {
@@ -114,8 +114,8 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 	return true
 }
 
-// blameTopic turns a broker's refusal of a producer into a transient fault, so that the host waits. No
-// message is at fault, because none was sent, and the topic's policies or schemas can change.
+// blameTopic turns a broker's refusal of a producer into a transient fault, so that the host waits. The
+// refusal cannot be due to a message, because none was sent, and the topic's policies or schemas can change.
 func blameTopic(why *core.Fault) *core.Fault {
 	switch {
 	case why.Code == core.FaultDenied, strings.Contains(why.Message, "NotAllowedError"):
@@ -161,7 +161,7 @@ func (l *lane) publish(p *producer) {
 	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 
-// passesCheck runs the check function of next, and reports whether next can be sent. p may fail meanwhile.
+// passesCheck runs a message's check, and reports whether it passed and p is still usable.
 func (l *lane) passesCheck(next *post, p *producer) bool {
 	if next.check == nil {
 		return true
@@ -214,8 +214,8 @@ func (l *lane) setObstacle(f *core.Fault) {
 	l.obstacle = f
 }
 
-// deadline returns when p times out. The timeout restarts whenever the oldest message is confirmed,
-// so that a queue on a slow link is not sent twice. It is called with Outbox.mu held.
+// deadline returns when p times out. The timeout restarts whenever the oldest message is confirmed, so that
+// messages queued on a slow link do not time out and get sent twice. The caller holds Outbox.mu.
 func (l *lane) deadline(p *post) time.Time {
 	if l.movedAt.After(p.addedAt) {
 		return l.movedAt.Add(l.timeout)
@@ -245,7 +245,7 @@ func (l *lane) expire() {
 	}
 }
 
-// fail fails the oldest messages for as long as match accepts them. It closes their producer, which may be
+// fail fails messages from the oldest onward, until one does not match. It closes their producer, which may be
 // stuck and must not send them later.
 func (l *lane) fail(why *core.Fault, match func(*post) bool) {
 	o := l.outbox

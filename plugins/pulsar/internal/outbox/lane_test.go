@@ -15,7 +15,7 @@ import (
 
 func TestOnlyEarlierConfirmationsRestartThePublishTimeout(t *testing.T) {
 	for name, test := range map[string]struct {
-		unanswered int // the index of the message that is never confirmed; the others are, one every 20 s
+		unanswered int // the index of the message that is never confirmed; one other is confirmed every 20 s
 		want       time.Duration
 	}{
 		"behind a slow link":   {unanswered: 3, want: 90 * time.Second},

@@ -38,7 +38,7 @@ type Outbox struct {
 	mu        sync.Mutex // also guards each lane and its queued messages
 	lanes     map[Destination]*lane
 	producers map[*producer]struct{} // the producers that can still send
-	err       error                  // why publishing has ended
+	err       error                  // the error that ended publishing, if any
 }
 
 // New returns an empty outbox.

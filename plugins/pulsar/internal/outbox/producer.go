@@ -43,9 +43,9 @@ type producer struct {
 	base        string // the topic's full name
 	partitioned bool
 	batching    bool
-	unflushed   bool // a batch may be open
+	unflushed   bool // true if the library may hold a batch that it has not sent yet
 	used        usedPartitions
-	onSilent    func() // Close calls it once the producer can no longer send
+	onSilent    func() // called by Close once the producer can no longer send
 }
 
 func newProducer(ctx context.Context, c *client.Client, to Destination) (*producer, error) {
@@ -114,7 +114,7 @@ func (p *producer) send(m *lib.ProducerMessage, done func(lib.MessageID, *lib.Pr
 	if p.batching && (m.OrderingKey != "" || !m.DeliverAt.IsZero()) {
 		// The library's batches support neither an ordering key nor a delay, so send this message alone. Flush first,
 		// because a deduplicating broker would drop the open batch if this message overtook it.
-		m.ReplicationClusters = []string{} // non-nil bypasses batching
+		m.ReplicationClusters = []string{} // a non-nil list makes the library bypass batching
 		p.flush()
 	} else {
 		p.unflushed = p.batching
@@ -126,7 +126,7 @@ func (p *producer) flush() {
 	defer p.recoverClosed()
 	if p.unflushed {
 		p.unflushed = false
-		_ = p.inner.FlushWithCtx(p.ctx) // each message gets its own error
+		_ = p.inner.FlushWithCtx(p.ctx) // ignore the error, because each message's callback reports its own
 	}
 }
 
@@ -180,7 +180,7 @@ func (p *producer) receipt(id lib.MessageID, err error) pluginapi.Receipt {
 	switch stored := id.LedgerID() >= 0 && id.EntryID() >= 0; {
 	case p.topic.NonPersistent && !stored:
 		return pluginapi.Refused(fault.Transient(core.FaultExhausted, "lower publish_window", "the broker is overloaded and dropped the message"))
-	case !p.topic.NonPersistent && stored: // a duplicate has no position
+	case !p.topic.NonPersistent && stored: // a deduplicated message is not stored, so it gets no position
 		partition := p.topic.Partition
 		if p.partitioned {
 			partition = int(id.PartitionIdx())

@@ -20,7 +20,7 @@ type ID struct {
 	Ledger    int64
 	Entry     int64
 	Partition int32 // NoPartition if the topic is not partitioned
-	Batch     int32 // index in a batch, NoBatch = not batched
+	Batch     int32 // the index within a batch, or NoBatch
 }
 
 // String returns "ledger:entry:partition", plus ":index" for a batched message.
@@ -46,7 +46,7 @@ func ParseID(s string) (ID, error) {
 	numbers := [4]int64{3: NoBatch}
 	for i, part := range parts {
 		n, err := strconv.ParseInt(part, 10, 64)
-		if err != nil || strconv.FormatInt(n, 10) != part { // no plus sign, no leading zero
+		if err != nil || strconv.FormatInt(n, 10) != part { // the comparison rejects a plus sign or a leading zero
 			return ID{}, noID(s)
 		}
 		numbers[i] = n

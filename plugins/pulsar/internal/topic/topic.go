@@ -103,7 +103,7 @@ func split(kind, s string) (tenant, namespace, local string, err error) {
 	return parts[0], parts[1], parts[2], nil
 }
 
-// plain returns why part of a name is invalid, or "".
+// plain returns the reason why one part of a name is invalid, or "" if it is valid.
 func plain(part string) string {
 	if part == "" {
 		return "is empty"
@@ -118,7 +118,7 @@ func plain(part string) string {
 	return ""
 }
 
-// listed is like plain, but allows every character that a broker does.
+// listed is like the function plain, but allows every character that a broker does.
 func listed(part string) string {
 	switch {
 	case part == "":
