@@ -11,8 +11,8 @@ import (
 // abortGrace is how long AbortPublishes waits for the server to read all publishes before it resets the connection.
 const abortGrace = 500 * time.Millisecond
 
-// AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so it is
-// reset only if some publish may not have reached the server yet.
+// AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so the
+// connection is reset only if some publish may not have reached the server yet.
 func (s *session) AbortPublishes(ctx context.Context) error {
 	reset := func() {
 		s.fail(errors.New("the connection was reset, so that unconfirmed publishes cannot arrive late"))

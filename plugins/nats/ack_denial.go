@@ -17,9 +17,9 @@ import (
 // ackPrefix starts the subjects of all acks, naks and lease extensions.
 const ackPrefix = "$JS.ACK."
 
-// ackDenials remembers the consumers whose acks the server has denied. Reading from them must not resume
-// until the permission is restored, or their messages would run again after each ack wait. ackDenials
-// outlives the sessions, because a reconnect does not restore a permission.
+// ackDenials remembers the consumers whose acks the server has denied. Reading from such a consumer must not
+// resume until the permission is restored, or its messages would run again after each ack wait. The record
+// is kept across sessions, because a reconnect does not restore a permission.
 //
 // Startup cannot check this permission, because the form of an ack's subject depends on the server.
 type ackDenials struct {
@@ -35,19 +35,19 @@ type consumerID struct {
 
 type ackDenial struct {
 	subject string // the ack subject that was denied last
-	// acks are the subjects of the acks to send again. The list cannot outgrow the host's window, because a
-	// denial ends Read.
+	// acks lists the subjects of the acks to send again. It cannot outgrow the prefetch window, because
+	// the subscription stops reading after a denial.
 	acks []string
 }
 
 func (o *origin) id() consumerID { return consumerID{o.stream, o.name, o.created.UnixNano()} }
 
-// deniesAckOf reports whether d denied an ack subject of the consumer o.
+// deniesAckOf reports whether the denied subject is an ack subject of the consumer o.
 func (d denial) deniesAckOf(o *origin) bool {
 	return strings.HasPrefix(d.subject, ackPrefix) && strings.Contains(d.subject, "."+o.stream+"."+o.name+".")
 }
 
-// add records d if it denied an ack subject of the consumer o. It saves the acks in verdicts for a resend.
+// add records a denial if it concerns the acks of the consumer o. It saves the given acks to send them again later.
 func (a *ackDenials) add(o *origin, d denial, verdicts ...pluginapi.Verdict) {
 	if !d.deniesAckOf(o) {
 		return
@@ -71,7 +71,7 @@ func (a *ackDenials) subject(o *origin) (subject string, denied bool) {
 	return d.subject, denied
 }
 
-// take forgets a consumer's denial, and returns its acks.
+// take removes a consumer's denial from the record, and returns the acks to send again.
 func (a *ackDenials) take(o *origin) []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,8 +97,8 @@ func (s *session) checkAcks(ctx context.Context, o *origin) error {
 	return s.probeAck(ctx, o, subject) // wait for the server to process the acks, or the next pull could overtake them
 }
 
-// probeAck returns a fault if the server denies an ack's subject. It extends that message's lease,
-// which needs the same permission and does no harm.
+// probeAck returns a fault if the server still denies an ack's subject. It tests this by extending the
+// message's lease, which needs the same permission and is harmless.
 func (s *session) probeAck(ctx context.Context, o *origin, subject string) error {
 	const inProgress = "+WPI"
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -107,7 +107,7 @@ func (s *session) probeAck(ctx context.Context, o *origin, subject string) error
 		return s.conn.RequestWithContext(ctx, subject, []byte(inProgress))
 	})
 	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, context.DeadlineExceeded) {
-		return nil // no answer is not a denial: an upgraded server may no longer listen on the old subject
+		return nil // a missing response is not a denial: an upgraded server may no longer listen on the old subject
 	}
 	return err
 }

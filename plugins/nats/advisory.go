@@ -33,15 +33,15 @@ func (s *session) parseAdvisory(m *nats.Msg) (a advisory, ok bool) {
 	return a, unknown || a.Domain == domain
 }
 
-// deletions tells readers when their stream is deleted. They share one NATS subscription, because
-// a server can limit those.
+// deletions notifies readers when their stream is deleted. All readers share one NATS subscription for
+// this, because a server can limit the number of subscriptions.
 type deletions struct {
 	subscribe sync.Once
 	err       error    // the error from subscribing to the advisories
-	readers   sync.Map // the keys are of type *reader
+	readers   sync.Map // the set of readers to notify, with keys of type *reader
 }
 
-// watch adds r until stop is called.
+// watch registers r to be notified if its stream is deleted, until stop is called.
 func (d *deletions) watch(r *reader) (stop func(), err error) {
 	s := r.session
 	d.subscribe.Do(func() {
@@ -96,7 +96,7 @@ func (r *reader) handleAdvisory(m *nats.Msg) {
 		r.failAsDeleted()
 	case event == "MAX_DELIVERIES":
 		r.logLoss(a.Sequence, "the consumer's max_deliver was reached")
-	case event == "MSG_TERMINATED" && a.Reason != "": // without a reason, the host rejected the message and has logged that
+	case event == "MSG_TERMINATED" && a.Reason != "": // an empty reason means that the host rejected the message, and logged that
 		r.logLoss(a.Sequence, a.Reason)
 	}
 }

@@ -34,7 +34,7 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	}
 	_, err := s.sourceStream(ctx, source.Name, &o, false)
 	switch f, ok := errors.AsType[*core.Fault](err); {
-	case ok && f.Code == core.FaultConflict: // no single stream has the subject
+	case ok && f.Code == core.FaultConflict: // the subject spans several streams
 		return fault(core.FaultNotFound, "%s", f.Message)
 	case isNotFound(err) && o.Stream == "" && !o.Temporary:
 		return s.FindDestination(ctx, pluginapi.Target{Name: source.Name}) // auto_create treats sources and destinations alike

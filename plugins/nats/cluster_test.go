@@ -190,8 +190,8 @@ func TestLinkIsDownWhileTheClusterHasNoMajority(t *testing.T) {
 	waittest.Until(t, "the link is up", func() bool { return link.Load().Up })
 }
 
-// A replicated consumer delays each message until it has a quorum. It does not delay the status
-// message that ends a pull with a byte limit, so the status can arrive first.
+// A replicated consumer holds each message back until a quorum has recorded the delivery. The status
+// message that ends a byte-limited pull request is not held back, so it can overtake the messages.
 func TestReplicatedConsumerDeliversEveryMessageTheFirstTime(t *testing.T) {
 	t.Parallel()
 	f := fixtureAt(t, natsbroker.StartCluster(t, 2)[1].URL)

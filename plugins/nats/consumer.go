@@ -69,8 +69,8 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		if !sub.Opened.IsZero() && !o.Temporary {
 			s.log.Warn("the consumer is gone and will be recreated; expect duplicates", "stream", stream.Name, "consumer", want.Name)
-			// Starting at the current end of the stream would skip unread messages. Start from when
-			// the subscription first opened.
+			// Start from the time when the subscription first opened. Starting at the current end of the
+			// stream would skip unread messages.
 			if want.DeliverPolicy == jetstream.DeliverNewPolicy {
 				want.DeliverPolicy, want.OptStartTime = jetstream.DeliverByStartTimePolicy, new(sub.Opened.Add(-clockSkew))
 			}
@@ -95,7 +95,7 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	return consumer, nil
 }
 
-// capped returns value, or limit if that is lower. A limit of zero or less means none.
+// capped returns the lower of value and limit. A limit of zero or less means no limit.
 func capped[T int | time.Duration](value, limit T) T {
 	if limit > 0 {
 		return min(value, limit)

@@ -151,8 +151,8 @@ func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	sub.expect("prefetched")
 }
 
-// pauseWithALateArrival returns a paused subscription whose open pull has received one message that the
-// host has not asked for. The pull has room for one more.
+// pauseWithALateArrival returns a paused subscription that has buffered one message. Its pull
+// request is still open, and can receive one more message.
 func (f *fixture) pauseWithALateArrival(config jetstream.ConsumerConfig) subscription {
 	f.Helper()
 	f.createStream(jetstream.StreamConfig{})
@@ -187,7 +187,7 @@ func TestPauseKeepsRedeliveriesInOrder(t *testing.T) {
 	sub := f.subscribe(f.name, options{Group: "g"})
 	f.produce("1", "2")
 	var both []pluginapi.Delivery
-	for len(both) < 2 { // ask for three, so that the pull stays open
+	for len(both) < 2 { // ask for three messages, so that the pull request stays open
 		batch, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 3 - len(both), Bytes: 1 << 20})
 		check(t, err)
 		both = append(both, batch.Deliveries...)

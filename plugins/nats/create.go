@@ -64,7 +64,7 @@ func (s *session) createReplicated(ctx context.Context, config jetstream.StreamC
 }
 
 // oneReplicaMayFit reports whether err could be due to the number of replicas. It is false during an
-// outage, because a temporary failure must not create a stream that has only one replica permanently.
+// outage, because a temporary failure must not leave the stream with only one replica.
 func oneReplicaMayFit(err error) bool {
 	api, answered := errors.AsType[*jetstream.APIError](err)
 	return answered && !isTaken(err) && classifyAnswer("", api).Code != core.FaultUnavailable

@@ -18,7 +18,7 @@ import (
 // request that caused it.
 type denial struct {
 	subject string
-	publish bool // false for a subscription
+	publish bool // true if a publish was denied, and false if a subscription was
 }
 
 // parseDenial converts a permission violation error to a denial. It parses the error message,
@@ -34,7 +34,7 @@ func parseDenial(err error) (denial, bool) {
 }
 
 func (d denial) fault() *core.Fault {
-	if strings.HasPrefix(d.subject, ackPrefix) { // omit the rest, which differs for each message
+	if strings.HasPrefix(d.subject, ackPrefix) { // omit the rest of the subject, which differs for each message
 		return fault(core.FaultDenied, "the user may not publish to %s>, so it cannot ack messages; add the subject to the user's publish permissions", ackPrefix)
 	}
 	action := "subscribe"
@@ -53,8 +53,8 @@ type watcher struct {
 	deny   func(denial)
 }
 
-// watch calls deny whenever the server denies a matching API subject, until stop is called. A
-// subject matches if it contains the tokens argument, such as "STREAM.NAMES".
+// watch runs the callback whenever the server denies a matching API subject, until stop is called. A
+// subject matches if it contains the given tokens, such as "STREAM.NAMES".
 func (d *denials) watch(tokens string, deny func(denial)) (stop func()) {
 	w := &watcher{"." + tokens + ".", deny}
 	d.watchers.Store(w, nil)
@@ -90,7 +90,7 @@ func (s *session) handleError(conn *nats.Conn, _ *nats.Subscription, err error) 
 		s.overLimit.Store(true)
 	case !denied && conn.IsConnected():
 		s.log.Warn("the NATS client reported an error", "error", err)
-	case !denied: // the connection is down, which Dial or Ping reports
+	case !denied: // the connection is down; Dial or Ping will report that
 	case d.publish && (strings.HasPrefix(d.subject, "$JS.") || strings.HasPrefix(d.subject, apiPrefix(s.settings))):
 		s.denials.notify(d)
 	case d.publish:
@@ -117,7 +117,7 @@ func (s *session) probe(ctx context.Context, suffix string, send func() error) e
 	return err
 }
 
-// denialSince returns the connection's last error if that is a denial, and newer than earlier.
+// denialSince returns the connection's last error, if it is a denial and is not the given earlier error.
 func (s *session) denialSince(earlier error) (denial, bool) {
 	last := s.conn.LastError()
 	if last == earlier { //nolint:errorlint // compare identity, to tell a new error from an earlier one

@@ -116,7 +116,7 @@ func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
 	case codeMaxBytesTooHigh:
 		return fault(core.FaultInvalid, "%s; lower stream_max_bytes", answer)
 	case codeInvalidStream, jetstream.JSErrCodeConsumerCreate:
-		// These have status 500, but waiting helps only if the server was closing the stream or consumer.
+		// These errors have status 500, but a retry helps only if the server was closing the stream or consumer.
 		if strings.HasSuffix(api.Description, " closed") {
 			return transient(core.FaultUnavailable, "%s; its server may be shutting down", answer)
 		}

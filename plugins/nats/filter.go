@@ -48,7 +48,7 @@ func (s *session) possibleSubjects(ctx context.Context, config *jetstream.Stream
 	return patterns
 }
 
-// sourcedSubjects is like possibleSubjects, for the messages that a stream copies from another.
+// sourcedSubjects is like possibleSubjects, but for the messages that a stream copies from another stream.
 func (s *session) sourcedSubjects(ctx context.Context, source *jetstream.StreamSource) []string {
 	var patterns []string
 	for i := range source.SubjectTransforms {
@@ -62,7 +62,7 @@ func (s *session) sourcedSubjects(ctx context.Context, source *jetstream.StreamS
 	case source.External != nil:
 		return []string{">"}
 	}
-	// A mirror must stay readable while its origin is down or forbidden.
+	// Use a short timeout, because a mirror must stay readable while its origin stream is down or forbidden.
 	ctx, cancel := context.WithTimeout(ctx, subjectsTimeout)
 	defer cancel()
 	origin, err := s.stream(ctx, source.Name)

@@ -37,7 +37,7 @@ func decodeHeaders(h nats.Header) core.Headers {
 	return headers
 }
 
-// encode converts out to a NATS message. It returns a fault if NATS cannot represent the message.
+// encode converts an outgoing message to a NATS message. It returns a fault if NATS cannot represent it.
 func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 	m := &nats.Msg{Subject: out.Message.Name, Data: out.Message.Payload}
 	if len(out.Message.Headers) == 0 && out.DedupID == "" {
@@ -65,7 +65,7 @@ func encode(out *pluginapi.Outgoing, maxPayload int) (*nats.Msg, error) {
 	return m, nil
 }
 
-// setHeaders sets the headers of m from out.
+// setHeaders copies the outgoing message's headers to m.
 //
 // It moves headers that the server interprets into core.EncodedHeader. They usually come from a
 // received message that is being forwarded or dead-lettered. If they were sent unchanged, the

@@ -16,8 +16,8 @@ import (
 // its consumer's advisories. The client subscribes for pulls and confirmations only when it needs
 // them, so placeholders reserve those subscriptions. A limit that is too low then fails at startup.
 
-// reservePull returns the placeholder for a reader's pull. Call it after the reader's other
-// subscriptions, so that its check of the limit covers them too.
+// reservePull returns a placeholder subscription for a reader's pull requests. It also checks the server's
+// subscription limit, so call it after creating the reader's other subscriptions.
 func (s *session) reservePull(ctx context.Context) (*nats.Subscription, error) {
 	placeholder, err := s.conn.SubscribeSync(s.conn.NewInbox())
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *session) reservePull(ctx context.Context) (*nats.Subscription, error) {
 // checkSubscriptionLimit returns a fault if the server has refused any subscription of the session.
 // The server does not say which one.
 func (s *session) checkSubscriptionLimit() *core.Fault {
-	// The client sets LastError at once, and calls handleError later.
+	// Check LastError too, because the client sets it before it calls handleError.
 	if !s.overLimit.Load() && !errors.Is(s.conn.LastError(), nats.ErrMaxSubscriptionsExceeded) {
 		return nil
 	}
@@ -45,5 +45,5 @@ func (s *session) checkSubscriptionLimit() *core.Fault {
 		"raise max_subscriptions to 3 plus 2 for each subscription of the endpoint, or move some to a second endpoint")
 }
 
-// unsubscribe ends sub, unless it or the connection has already ended.
+// unsubscribe ends sub. It ignores the error for a subscription or connection that has already ended.
 func unsubscribe(sub *nats.Subscription) { _ = sub.Unsubscribe() }

@@ -36,7 +36,7 @@ func TestSubscriptionsFitInTheServersLimitOrAreRefused(t *testing.T) {
 		sub.expect("1")
 	}
 
-	// A refusal also causes a reconnect, which can return a transient fault first. Retry until it does not.
+	// A refused subscription also causes a reconnect, so transient faults may come before the permanent one.
 	var err error
 	waittest.Until(t, "a permanent fault", func() bool {
 		conn = f.connect()

@@ -62,7 +62,7 @@ func checkLogin(s *settings.Settings, servers serverList) error {
 	return nil
 }
 
-// hasSeed reports whether path is really an NKey seed. The error for a missing file would print that secret.
+// hasSeed reports whether a path setting holds an NKey seed by mistake. A "file not found" error would leak it.
 func hasSeed(path string) bool {
 	const seedLength = 58
 	return slices.ContainsFunc(strings.Fields(path), func(word string) bool {

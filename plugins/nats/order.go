@@ -16,19 +16,19 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// exitTime is how long the plugin of a killed service may keep its pull open.
+// exitTime is how long a killed service's plugin may keep its pull request open.
 const exitTime = 2 * time.Second
 
 // sequence tracks the numbers that the server gives to a consumer's deliveries. A skipped number
 // went either to another replica, or to a pull request that this replica has abandoned.
 type sequence struct {
 	last uint64
-	// abandonedUntil is when the server must have ended all abandoned pulls. It is zero once a
-	// message has arrived after that.
+	// abandonedUntil is the time by which the server will have ended all abandoned pull requests.
+	// It is reset to zero when a message arrives after that time.
 	abandonedUntil time.Time
 }
 
-// abandon records that the server may deliver to a pull that nobody reads, for up to d from now.
+// abandon records that, for up to d from now, the server may still send messages to an abandoned pull request.
 func (s *sequence) abandon(d time.Duration) {
 	if until := time.Now().Add(d); until.After(s.abandonedUntil) {
 		s.abandonedUntil = until
@@ -55,7 +55,7 @@ func (r *reader) keepOrder() {
 	r.sequence.last = r.consumer.CachedInfo().Delivered.Consumer
 	r.sequence.abandon(exitTime)
 	if !r.sub.Opened.IsZero() {
-		r.sequence.abandon(pullTimeout) // the server may still deliver to a pull of the previous, dead connection
+		r.sequence.abandon(pullTimeout) // the server may still send messages to the previous connection's pull request
 	}
 	r.sub.OnUnacked(r.unacked)
 	// Naks at shutdown could use up max_deliver, because in a rolling deploy each replica may nak the same

@@ -41,8 +41,8 @@ func (f *fixture) serveOneKey(ackWait time.Duration, handle func(*host.Message[[
 	return s
 }
 
-// expectInOrder waits until the messages 1 to n are acked. The handler may repeat earlier messages, but
-// must skip none and end on n.
+// expectInOrder waits until the messages 1 to n are acked. The handler may see a message again, but
+// must not skip any, and must see message n last.
 func (f *fixture) expectInOrder(s *servicetest.Service, n int) {
 	f.Helper()
 	s.Eventually("all messages are acked", func() bool { return f.consumerInfo().AckFloor.Stream == uint64(n) })
@@ -72,7 +72,7 @@ func TestAcksInAnOutageArriveAfterTheReconnect(t *testing.T) {
 	f.produce("1")
 	s.Eventually("the ack fails", func() bool { return len(s.Log.Lines("will be sent again")) > 0 })
 	proxy.Resume()
-	// Wait before producing more: until the reconnect, the server may deliver to the closed connection's pull.
+	// Wait for the reconnect before producing more, or the server may send the message to the closed connection.
 	s.Eventually("the ack arrives", func() bool { return f.consumerInfo().AckFloor.Stream == 1 })
 	f.produce("2")
 	f.expectInOrder(s, 2)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
-// checkPrefixes validates the settings that move the JetStream API and the inboxes.
+// checkPrefixes validates the settings that change the subject prefixes of the JetStream API and the inboxes.
 func checkPrefixes(s *settings.Settings) error {
 	switch {
 	case s.Domain != "" && s.APIPrefix != "":
@@ -72,8 +72,8 @@ func newJetStream(conn *nats.Conn, s *settings.Settings, options ...jetstream.Je
 	return jetstream.New(conn, options...)
 }
 
-// classifyRequest is like classify, for an API request. If the request got no answer, the fault
-// names the domain or prefix. A mistyped one cannot be told from an outage, so it is transient too.
+// classifyRequest is like classify, but for an API request. If the request got no response, the fault
+// names the domain or prefix. That fault is transient, because a mistyped prefix looks the same as an outage.
 func (s *session) classifyRequest(operation string, err error) error {
 	if !errors.Is(err, nats.ErrNoResponders) && !errors.Is(err, context.DeadlineExceeded) {
 		return classify(operation, err)

@@ -44,7 +44,7 @@ func TestDomainReachesTheHubThroughALeafNode(t *testing.T) {
 	waittest.Until(t, "the hub answers", func() bool { return finder.FindDestination(t.Context(), pluginapi.Target{Name: f.name}) == nil })
 	f.roundTrip()
 
-	// Advisories cross domains, whose streams and consumers may have the same names.
+	// Advisories also arrive from other domains, which may use the same stream and consumer names.
 	for sequence, domain := range []string{"edge", "hub"} {
 		advisory := fmt.Appendf(nil, `{"domain": %q, "stream_seq": %d}`, domain, sequence)
 		check(t, f.js.Conn().Publish("$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES."+f.name+".g", advisory))

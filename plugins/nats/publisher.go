@@ -32,23 +32,23 @@ type publisher struct {
 	// queue holds messages while auto_create looks up their stream. Its key is a subject's first token.
 	queue   *driver.SendQueue[string, *nats.Msg]
 	lookups sync.WaitGroup // the goroutines that look up why a message was refused
-	begin   sync.Once      // runs before the first publish
+	begin   sync.Once      // frees the reserved NATS subscription before the first publish
 
 	// Never call the NATS client while holding mu. The client calls finish with its own lock held,
 	// so that could deadlock.
 	mu      sync.Mutex
 	closed  bool
 	count   uint64
-	pending map[*nats.Msg]receiver // messages without a receipt
-	refused map[string][]*nats.Msg // refused messages by subject, in order, while the reason is being looked up
-	known   map[string][]string    // by first token: the subjects of streams that exist; used only with auto_create
+	pending map[*nats.Msg]receiver // the messages that have no receipt yet
+	refused map[string][]*nats.Msg // by subject, the refused messages that wait for a lookup of the reason
+	known   map[string][]string    // caches the subjects of existing streams by first token, for auto_create
 }
 
 // receiver holds the callback for a message's receipt.
 type receiver struct {
 	done   func(int, pluginapi.Receipt)
 	index  int
-	number uint64 // increases with each message; deny uses it to find the oldest
+	number uint64 // the message's sequence number, used to find the oldest pending message
 }
 
 func (p *publisher) init(s *session) {
@@ -101,7 +101,7 @@ func (p *publisher) add(m *nats.Msg, r receiver) bool {
 	return true
 }
 
-// publishOrQueue publishes m, unless it or an earlier message must wait for a stream lookup.
+// publishOrQueue publishes m. It queues m instead if m or an earlier message must wait for a stream lookup.
 func (p *publisher) publishOrQueue(m *nats.Msg) {
 	first := firstToken(m.Subject)
 	if p.session.settings.AutoCreate && (p.queue.Busy(first) || !p.hasStream(m.Subject)) {

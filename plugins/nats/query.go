@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// resendInterval is the time between copies of a query that has no answer yet.
+// resendInterval is how long to wait before resending a read-only request that has no response yet.
 const resendInterval = 2 * time.Second
 
-// query is like call, for a request that changes nothing. A cluster drops requests during an
-// election, so query sends copies until one is answered. Earlier copies keep waiting, in case the
-// server is only slow.
+// query makes a read-only API request, like the function call. A cluster drops requests during an
+// election, so query resends the request until it gets a response. Earlier requests keep waiting, in case
+// the server is only slow.
 func query[T any](ctx context.Context, s *session, tokens string, f func(context.Context) (T, error)) (T, error) {
 	type answer struct {
 		result T

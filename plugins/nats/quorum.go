@@ -16,7 +16,7 @@ import (
 const (
 	// quorumInterval is the time between checks of a cluster that has a leader.
 	quorumInterval = 3 * time.Second
-	// quorumTimeout is the timeout of one check. No server answers just after the leader has died.
+	// quorumTimeout is the timeout of one check. Just after the leader has died, no server responds.
 	quorumTimeout = 2 * time.Second
 	// electionTime is how long a server may report that it has no leader during an ordinary election.
 	electionTime = 3 * time.Second
@@ -26,8 +26,8 @@ const (
 // The connection's state cannot show that, because it stays open without a leader.
 type quorum struct {
 	next            time.Time // the time of the next check
-	leaderlessSince time.Time // zero if the last answer came from a leader
-	denied          bool      // the user may not make the request
+	leaderlessSince time.Time // when the server began to report that there is no leader, or zero
+	denied          bool      // the user lacks the permission for the check, so it is skipped
 }
 
 // check returns a fault if the server has been reporting that there is no leader.
@@ -39,7 +39,7 @@ func (q *quorum) check(ctx context.Context, s *session) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	// List streams, because only the leader answers that, and a publisher already has the permission.
+	// Check by listing streams: only the leader responds to that request, and publishers already have the permission.
 	_, err := s.listStreams(ctx, s.inbox.Subject)
 	f, _ := errors.AsType[*core.Fault](err)
 	_, answered := errors.AsType[*jetstream.APIError](err)

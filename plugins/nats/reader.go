@@ -54,8 +54,8 @@ type reader struct {
 	placeholder *nats.Subscription // reserves a NATS subscription until the first pull
 	ctx         context.Context    //nolint:containedctx // Read's context, because a pull outlives the fetch call that opens it
 
-	mu          sync.Mutex             // held by fetch, and by renew and setDemand between fetches
-	pull        jetstream.MessageBatch // nil if no pull is open
+	mu          sync.Mutex             // guards the fields below; the fetch method holds it throughout
+	pull        jetstream.MessageBatch // the open pull request, or nil
 	arrivals    <-chan jetstream.Msg   // the open pull's messages
 	cancelPull  context.CancelFunc
 	closeTimer  *time.Timer     // cancels the pull after an interrupted fetch, as at shutdown
@@ -63,10 +63,10 @@ type reader struct {
 	pulledNone  bool            // the latest pull has received no message
 	owed        int             // how many more messages the latest pull may deliver
 	owedBytes   int             // how many more bytes the latest pull may deliver
-	owedUntil   time.Time       // the latest pull will not expire before this time
+	owedUntil   time.Time       // the earliest time at which the latest pull can expire
 	singleUntil time.Time       // until this time, messages are pulled one at a time
 	largest     int             // size in bytes of the largest recent message; decays with each pull from a cluster
-	waiting     []jetstream.Msg // received, but not yet passed to the host
+	waiting     []jetstream.Msg // messages that have arrived but have not been passed to the host
 	deliveries  []pluginapi.Delivery
 	sequence    sequence
 }
@@ -192,8 +192,8 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 	timeout := capped(pullTimeout, info.Config.MaxRequestExpires)
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	options := []jetstream.FetchOpt{jetstream.FetchContext(ctx)}
-	// Shorter pulls get no heartbeats. They would have to be so frequent that a busy client would
-	// miss them.
+	// Only full-length pull requests get heartbeats. A shorter one would need them so often that a
+	// busy client would miss them.
 	if timeout == pullTimeout {
 		options = append(options, jetstream.FetchHeartbeat(pullTimeout/heartbeatsPerPull))
 	}
@@ -202,7 +202,7 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 	switch {
 	case r.pulledNone || time.Now().Before(r.singleUntil):
 		// Pull one message with no byte limit. The last pull may have been empty because the next
-		// message exceeded its byte limit. See endPull for singleUntil.
+		// message exceeded its byte limit. endPull explains the other case, singleUntil.
 		messages = 1
 	case info.Cluster == nil:
 		r.owedBytes = capped(bytes, info.Config.MaxRequestMaxBytes)
@@ -224,9 +224,9 @@ func (r *reader) startPull(room pluginapi.Room) (err error) {
 	return nil
 }
 
-// endPull closes the finished pull, if there is one, and handles its error. reported is true if the
-// pull failed in a way that does not end Read. The host is told of such failures, except for
-// repeats before r.singleUntil.
+// endPull closes the finished pull, if there is one, and handles its error. The first result is true if
+// the pull failed but reading can continue. Such a failure is reported to the host, unless it repeats
+// before r.singleUntil.
 func (r *reader) endPull() (reported bool, err error) {
 	if r.pull == nil {
 		return false, nil
@@ -282,7 +282,7 @@ func (r *reader) receive(m jetstream.Msg, ok bool) {
 		r.arrivals = nil
 		// The client returns no error if it gives up waiting for the server to expire a pull.
 		if err := r.pull.Error(); err != nil && !errors.Is(err, jetstream.ErrBatchCompleted) || time.Now().After(r.owedUntil) {
-			r.sequence.abandon(0) // no extra time is needed: the server sees this pull end before it gets the next one
+			r.sequence.abandon(0) // the server learns that this pull has ended before it gets the next, so add no time
 		}
 		return
 	}

@@ -18,7 +18,7 @@ import (
 // payload.
 const storeOverhead = 34
 
-// explanation returns the fault of a refused message.
+// An explanation returns the fault to report for a refused message.
 type explanation func(*nats.Msg) error
 
 // fail reports the receipt of a message whose publish failed in the client or the server.
@@ -59,8 +59,8 @@ func (p *publisher) refuse(m *nats.Msg, lookUp func(subject string) explanation)
 	})
 }
 
-// joinRefused also refuses m if the reason for an earlier refusal on its subject is still being looked up.
-// Otherwise m could be stored before the host learns of that refusal.
+// joinRefused refuses m if an earlier message on its subject was refused, and the reason is still being
+// looked up. Otherwise m could be stored before the host learns of that refusal.
 func (p *publisher) joinRefused(m *nats.Msg) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +90,7 @@ func (p *publisher) explainNoAnswer(subject string) explanation {
 }
 
 // explainNoRoom finds out whether the stream is full, or the message is larger than the whole stream. The
-// server gives the same answer for both, but such a message would block its subject permanently.
+// server's error is the same for both, but retrying an oversized message would block its subject permanently.
 func (p *publisher) explainNoRoom(subject string, answer error) explanation {
 	var limit int64
 	if stream, err := p.session.findStream(p.session.ctx, subject, false); err == nil {

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	connectTimeout = 5 * time.Second  // for each server
-	requestTimeout = 10 * time.Second // for a JetStream API request
-	confirmTimeout = 30 * time.Second // for the confirmation of a publish
+	connectTimeout = 5 * time.Second  // the timeout for connecting to one server
+	requestTimeout = 10 * time.Second // the timeout for a JetStream API request
+	confirmTimeout = 30 * time.Second // the timeout for a publish confirmation
 )
 
 // session is one connection to a NATS server. The client's automatic reconnect is disabled. The
@@ -49,7 +49,7 @@ type session struct {
 	ackDenials *ackDenials
 	deletions  deletions
 	publisher  publisher
-	quorum     quorum // used only by Ping
+	quorum     quorum // tracks whether the cluster has a leader; only Ping uses it
 }
 
 // dialerFunc adapts a function to nats.CustomDialer.
@@ -138,7 +138,7 @@ func (s *session) Ping(ctx context.Context) error {
 		return err
 	}
 	if f := s.checkSubscriptionLimit(); f != nil {
-		return errors.New(f.Message) // a plain error causes a reconnect, which alone restores the refused subscription
+		return errors.New(f.Message) // a plain error causes a reconnect, the only way to restore the subscription
 	}
 	return s.quorum.check(ctx, s)
 }

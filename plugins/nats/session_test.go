@@ -189,7 +189,7 @@ func TestCredentialsFileLogin(t *testing.T) {
 	_, err = f.dial(f.settings)
 	wantFault(t, err, core.FaultInvalid, "credentials_file")
 
-	// The server closes the connection when the JWT expires, and refuses it until the file is renewed.
+	// The server closes the connection when the JWT expires, and refuses logins until the credentials file is renewed.
 	var conn pluginapi.Conn
 	waittest.Until(t, "a login before the expiry", func() bool {
 		f.settings.CredentialsFile = credentials(account, time.Now().Unix()+2)
@@ -251,7 +251,7 @@ func TestSecondServerIsTriedIfTheFirstIsDown(t *testing.T) {
 
 func TestRestartWithARotatedToken(t *testing.T) {
 	t.Parallel()
-	token := filetest.Temp(t, "file", "first \r\n") // as echo writes it on Windows
+	token := filetest.Temp(t, "file", "first \r\n") // echo on Windows writes this trailing whitespace
 	server := daemon.Start(t, natsbroker.Config{Extra: "authorization { token: first, timeout: 60 }"}.Setup)
 	onDisk, inMemory := fixtureAt(t, server.URL, natsgo.Token("first")), fixtureAt(t, server.URL, natsgo.Token("first"))
 	onDisk.createStream(jetstream.StreamConfig{})
@@ -279,7 +279,7 @@ func TestRestartWithARotatedToken(t *testing.T) {
 	waittest.Until(t, "both acks", func() bool { return onDisk.consumerInfo().NumAckPending == 0 })
 	// A temporary subscription keeps its position.
 	watcher.expect("before", "after")
-	// An ack for the lost stream must not remove the new stream's message with the same number.
+	// The restart lost the in-memory stream. An old ack must not remove a new message with the same sequence number.
 	check(t, inMemory.publish(inMemory.connect(), servicetest.Message(inMemory.name, "after"))[0])
 	lost.expect("after")
 	if got := lost.settle(ack, lostBefore...); got != pluginapi.ResultStale {

@@ -50,8 +50,8 @@ func (s *session) lookUp(ctx context.Context, o *origin) (*jetstream.ConsumerInf
 // Settle implements [driver.Session].
 func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	// An ack identifies its message only by consumer name and sequence number. If the stream was
-	// recreated after the delivery, the ack would remove a different message. For a closed origin,
-	// check first that the same consumer still exists.
+	// recreated after the delivery, the ack would remove a different message. So if the subscription
+	// has stopped reading, first check that the same consumer still exists.
 	checked := make(map[*origin]error)
 	earlier := s.conn.LastError()
 	var m nats.Msg
@@ -63,7 +63,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		}
 		errs[i] = checked[h.origin]
 		if errs[i] == nil {
-			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // the client sends the ack on the connection of Sub
+			m = nats.Msg{Reply: h.reply, Sub: s.inbox} // Sub determines the connection on which the client sends the ack
 			errs[i] = settle(&m, &verdicts[i])
 		}
 	}

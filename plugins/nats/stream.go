@@ -18,7 +18,7 @@ import (
 const subjectsTimeout = time.Second
 
 // sourceStream returns the stream that a subscription to subject reads. If create is true, it
-// creates a missing one, unless the subscription is temporary or names its stream.
+// creates a missing stream, unless the subscription is temporary or names its stream.
 func (s *session) sourceStream(ctx context.Context, subject string, o *settings.SubscribeOptions, create bool) (jetstream.Stream, error) {
 	if o.Stream != "" {
 		stream, err := s.stream(ctx, o.Stream)
@@ -102,7 +102,7 @@ func (s *session) streamNames(ctx context.Context, subject string) ([]string, er
 	return names, s.classifyRequest("find the stream of "+subject, err)
 }
 
-// listStreams is like streamNames, but returns the client's error, or the fault of a denial.
+// listStreams is like streamNames, but returns the client's error unchanged. A permission violation is a fault.
 func (s *session) listStreams(ctx context.Context, subject string) ([]string, error) {
 	return query(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
 		list := s.js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))

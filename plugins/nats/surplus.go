@@ -11,14 +11,14 @@ import (
 	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
-// A pull outlives the fetch that opens it, so messages can arrive when the host has no room. The
-// reader keeps them while the host's window is full, and gives them back when the host pauses.
+// A pull request stays open after the fetch that opened it, so messages can arrive when the host has no room.
+// The reader buffers them while the prefetch window is full, and naks them when the host pauses.
 
 // renew periodically extends the leases of the buffered messages. This is necessary because the host
 // assumes that a lease starts when it receives the message. During a pause, renew first naks the
 // messages that other replicas may take.
 func (r *reader) renew() {
-	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // cap the interval, so that a long ack wait does not delay giveBack
+	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // cap the interval, or a long ack wait would delay the naks during a pause
 	ticker := time.NewTicker(max(lease/renewalsPerLease, time.Millisecond))
 	defer ticker.Stop()
 	for {
@@ -39,10 +39,10 @@ func (r *reader) renew() {
 	}
 }
 
-// setDemand closes the pull when the host pauses, and gives back the waiting messages.
+// setDemand closes the pull request when the host pauses, and naks the buffered messages.
 //
 // Closing a pull can drop a message that the server is just sending. With max_deliver, that could be the
-// message's last delivery. Such a pull is left to fill or expire, and renew gives its messages back later.
+// message's last delivery. Such a pull is left to fill or expire, and the renewal loop naks its messages later.
 func (r *reader) setDemand(wanted bool) error {
 	r.mu.Lock()
 	r.paused = !wanted
@@ -74,8 +74,8 @@ func (r *reader) keepPull() {
 	}
 }
 
-// giveBack naks the waiting messages, so that other replicas can handle them. It closes the pull
-// first, or the server would deliver them to it again. The caller holds r.mu.
+// giveBack naks the buffered messages, so that other replicas can handle them. It closes the pull request
+// first, or the server would redeliver them to this replica. The caller holds r.mu.
 func (r *reader) giveBack() {
 	r.closePull()
 	// Keep redeliveries. The server redelivers in the order of the naks, so a second nak would put a message
@@ -104,9 +104,9 @@ func (r *reader) closePull() {
 	r.pull = nil // ignore the pull's error: the next pull will report the same problem
 }
 
-// hasSpareDelivery reports whether m can be given back. The server counts every delivery towards
-// max_deliver, and discards a message whose last one is interrupted. A pause must not bring a
-// message to that last delivery, so such a message stays leased until the host resumes.
+// hasSpareDelivery reports whether it is safe to nak m during a pause. Every delivery counts towards
+// max_deliver, and the server discards a message if its last delivery is interrupted. So a message whose
+// next delivery would be its last stays leased until the host resumes.
 func (r *reader) hasSpareDelivery(m jetstream.Msg) bool {
 	limit := uint64(r.sub.Capabilities.MaxDeliveries)
 	meta, err := m.Metadata()

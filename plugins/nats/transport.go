@@ -30,7 +30,7 @@ func New() pluginapi.Transport {
 	denied := &ackDenials{byConsumer: make(map[consumerID]ackDenial)}
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
-		OriginFormat: "stream sequence {uint:8}", // the start of a delivery's identity
+		OriginFormat: "stream sequence {uint:8}", // formats the sequence number at the start of a delivery's identity
 		// Order is unset, because the server distributes messages among a group's replicas without
 		// regard to keys.
 		Capabilities: core.Capabilities{
@@ -98,10 +98,10 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	return err
 }
 
-// queueIDs identifies a durable consumer of a subject. The IDs include the user, because another
-// user may be in another account, which has its own streams.
+// queueIDs returns the IDs that identify a durable consumer of a subject. They include the user, because
+// another user may be in another account, which has its own streams.
 func queueIDs(s *settings.Settings, consumer, subject string) (ids []string) {
-	servers, _ := parseServers(s.URL) // checkSettings has accepted them
+	servers, _ := parseServers(s.URL) // checkSettings has already validated the URLs
 	for _, server := range servers {
 		user := cmp.Or(s.Username, s.CredentialsFile, s.NKeyFile, s.Cert)
 		if _, hasPassword := server.User.Password(); hasPassword { // without a password, the user name is a secret token
