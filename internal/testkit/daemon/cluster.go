@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Route returns the address at which the other nodes of a cluster reach a node's listener, such
-// as that of a proxy. It may be called repeatedly, and from any goroutine.
+// Route returns the address, such as a proxy's, at which the other nodes of a cluster reach a node's
+// listener. It may be called repeatedly, and from any goroutine.
 type Route func(node int, listener string) string
 
 // Direct is the [Route] without a proxy.

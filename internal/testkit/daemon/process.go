@@ -50,7 +50,7 @@ func launch(cmd *exec.Cmd, logPath string) (*Process, error) {
 		err := cmd.Start()
 		started <- err
 		if err == nil {
-			_ = cmd.Wait() // a signal ends it, so the status does not matter
+			_ = cmd.Wait() // the test ends the server with a signal, so the exit status does not matter
 		}
 	}()
 	if err := <-started; err != nil {

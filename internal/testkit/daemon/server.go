@@ -30,9 +30,9 @@ type Setup func(s *Server) error
 type Server struct {
 	Dir     string
 	URL     string                      // the value for the transport's url or brokers setting
-	Command func() *exec.Cmd            // must run the server itself, so that signals reach it
+	Command func() *exec.Cmd            // returns the command, which must run the server directly so that signals reach it
 	Ready   func(context.Context) error // returns nil once the server serves clients
-	Process *Process                    // the latest run
+	Process *Process                    // the most recently started process
 
 	cleanups []func() error
 }

@@ -22,8 +22,8 @@ type Behavior struct {
 }
 
 // Group holds the consumer group mode and its defects. In this mode a queue is like a
-// log with one partition: acks are cumulative, a disconnect voids nothing, and the
-// newest process takes over.
+// log with one partition: acks are cumulative, deliveries stay valid after a disconnect,
+// and the newest process takes over.
 type Group struct {
 	InGroup             bool // enables consumer group mode; not a defect
 	VoidsOnDisconnect   bool // a disconnect voids and redelivers unsettled messages; not a defect
@@ -37,13 +37,13 @@ type Group struct {
 // consumer group mode.
 type Ownership struct {
 	HandsOver              bool // announces a handover before another process takes over; not a defect
-	HandsOverUnasked       bool // announces it to a host that does not accept handovers
-	DeliversDuringHandover bool // keeps delivering after the announcement
-	VoidsDuringHandover    bool // does not wait for the host's verdicts
+	HandsOverUnasked       bool // announces a handover to a host that does not accept handovers
+	DeliversDuringHandover bool // keeps delivering after it has announced a handover
+	VoidsDuringHandover    bool // cancels deliveries during a handover without waiting for the host's acks
 	SharesDuringHandover   bool // lets the other process read at once, and sends no Void
 	ForgetsHandoverAcks    bool // answers DONE to acks during a handover, but does not commit them
-	// Confirm returns the answers to one ConfirmOwnership. If it is nil, the plugin does not
-	// declare confirmation.
+	// Confirm returns the responses to one ConfirmOwnership request. If it is nil, the plugin
+	// does not declare that capability.
 	Confirm func() []*pb.Ownership
 }
 
@@ -111,13 +111,13 @@ type Publishing struct {
 // Delivering holds defects in how messages are delivered.
 type Delivering struct {
 	Window              func(c *pb.Credit) *pb.Credit
-	SendsBeforeCredit   bool // sends one delivery before there is a window
+	SendsBeforeCredit   bool // sends one delivery before the host has granted any credit
 	SendsAfterStop      bool // sends deliveries after Ended
-	NoEnded             bool // a stop is not answered with Ended
+	NoEnded             bool // does not send Ended when the host stops a subscription
 	EndedFault          bool // Ended reports a fault after a normal stop
 	HangsOnLongName     bool // neither opens nor refuses a subscription whose name has over 255 bytes
-	OpensOnce           bool // a registration cannot be opened a second time
-	NoReopenAfterCancel bool // a registration whose stream was cancelled cannot be opened again
+	OpensOnce           bool // a subscription cannot be opened a second time
+	NoReopenAfterCancel bool // a subscription cannot be reopened after its stream was cancelled
 	StopsAll            bool // stopping one subscription stops all others too
 	StrictByteCredit    bool // holds back a message that exceeds the remaining byte credit
 	AlwaysCaughtUp      bool // sends CaughtUp after every frame
@@ -165,7 +165,7 @@ type Settling struct {
 	SameCount       bool           // REQUEUE does not raise the delivery count
 	NoRewind        bool           // REQUEUE does not void later deliveries
 	RewindsAll      bool           // REQUEUE voids earlier deliveries too
-	DiscardsAfter   uint32         // REQUEUE discards a message that had this many deliveries; 0 means never
+	DiscardsAfter   uint32         // REQUEUE discards a message once it has been delivered this many times; 0 means never
 	VerdictOnClose  pb.VerdictKind // applied to unsettled deliveries at a clean shutdown, unless unspecified
 }
 

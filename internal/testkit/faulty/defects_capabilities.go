@@ -55,8 +55,7 @@ func sortHeaders(d *pb.Delivery) {
 	})
 }
 
-// capabilityDefects make the plugin's declarations invalid, or different from what it
-// does.
+// capabilityDefects returns the defects that make the declared capabilities invalid or untrue.
 func capabilityDefects() []Defect {
 	return []Defect{
 		{Name: "hides-ack", Description: "acks without declaring acks", Case: "honesty/ack",

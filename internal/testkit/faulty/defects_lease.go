@@ -31,7 +31,7 @@ func leaseDefects() []Defect {
 }
 
 // delayRemovals makes the first n ACKs or REJECTs each take a second to reach the broker. A lease
-// that is no longer than that has expired by then, so the message returns.
+// of a second or less has expired by then, so the message is redelivered.
 func delayRemovals(n int64) func(*Behavior) {
 	return func(c *Behavior) {
 		var removals atomic.Int64

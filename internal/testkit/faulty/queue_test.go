@@ -117,7 +117,7 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 				settings["count_lag"] = cmp.Or(tt.countLag, "0s")
 				settings["delays"] = tt.id == "stats/backlog" || tt.id == "queue/run-now"
 				if tt.defect == "ignores-failed-entries" {
-					s.Wait = 10 * time.Second // the loss shows only as a timeout
+					s.Wait = 10 * time.Second // the case can detect the lost message only by timing out
 				}
 				if tt.defect == "aborts-without-reset" {
 					s.Quiet = 2 * time.Second // the plugin must write its batch in this time

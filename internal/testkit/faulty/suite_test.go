@@ -54,8 +54,8 @@ func lengthen(path string) error {
 	return f.Close()
 }
 
-// run runs the given cases, or the whole suite if there are none. It calls prepared,
-// repeatedly, once the suite has inspected the plugin and is choosing cases.
+// run runs the given cases, or the whole suite if there are none. After the suite has inspected
+// the plugin, it calls the function prepared once for each case that it considers.
 func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []conform.Result {
 	t.Helper()
 	host := programtest.Path(t, "github.com/longshore-go/longshore/internal/plugin/conform/longshore-conform-host")
@@ -79,7 +79,7 @@ func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []co
 	return r.Results
 }
 
-// passes checks that no case fails on a correct plugin with the settings of defect.
+// passes checks that a correct plugin passes the cases when it has the settings that the defect needs.
 func passes(t *testing.T, defect faulty.Defect, cases ...string) {
 	t.Helper()
 	s := subject(t, defect)
@@ -185,8 +185,8 @@ var runID = regexp.MustCompile(`-[0-9a-f]{8}`)
 
 func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 	t.Parallel()
-	// Many defects show only as a timeout, so up to 20 runs overlap. Each starts once the previous
-	// one is prepared, so that a busy machine is not overloaded.
+	// Many defects show only as a timeout, so up to 20 runs overlap. To avoid overloading the machine,
+	// each run starts after the previous run has finished inspecting its plugin.
 	slots := make(chan struct{}, 20)
 	var runs sync.WaitGroup
 	for _, defect := range faulty.Defects() {

@@ -51,7 +51,7 @@ func reserveBound() (port int, release func() error, err error) {
 		return 0, nil, err
 	}
 	release = func() error { return syscall.Close(s) }
-	// If this were set before binding, the kernel could pick a port that is already reserved.
+	// Set SO_REUSEADDR only after binding. Otherwise the kernel could pick a port that is already reserved.
 	if err := syscall.SetsockoptInt(s, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
 		return 0, nil, errors.Join(os.NewSyscallError("setsockopt", err), release())
 	}
@@ -82,7 +82,7 @@ func reserveUnbound() (port int, release func() error, err error) {
 }
 
 func checkFree(port int) error {
-	// A child that is forked now would keep the port bound until its exec.
+	// Block forks, because a child process would inherit the socket and keep the port bound until its exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	s, err := bind(port)

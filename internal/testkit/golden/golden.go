@@ -11,10 +11,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// update makes Compare write the files instead: go test PACKAGE -update.
+// update makes Compare write the golden files instead of comparing them: go test PACKAGE -update.
 var update = flag.Bool("update", false, "write golden files instead of comparing them")
 
-// Compare fails the test unless the file at path holds got.
+// Compare fails the test unless the file at path has exactly the given content.
 func Compare(t *testing.T, path string, got []byte) {
 	t.Helper()
 	if *update {

@@ -14,7 +14,7 @@ type Promises struct {
 	// MayLose and MayDuplicate report whether the test's faults may lose or duplicate a message. Nil means no.
 	MayLose, MayDuplicate func(message string) bool
 
-	// KeyOrder promises that the messages of a key first finish in the order of their versions.
+	// KeyOrder promises that the messages of a key finish for the first time in the order of their versions.
 	// An old message may finish again after newer ones only if each of those then runs again, as in
 	// 1 2 3 2 3. The one exception is a run that was in progress while its process was frozen.
 	// A run that gives up or drops its message counts as a finish, and a failed attempt does not.
@@ -24,9 +24,9 @@ type Promises struct {
 	// Unlike KeyOrder, it lets newer messages overtake a retry.
 	FirstRunOrder bool
 
-	// Inbox promises that each message's transaction commits at most once. The checks then use these
-	// Effect events, since a successful run may be rolled back. They keep KeyOrder without exception.
-	// A message that gave up is not recorded in the inbox, so it may give up again at any time.
+	// Inbox promises that each message's transaction commits at most once. The checks then use Effect
+	// events, since a successful run may be rolled back, and KeyOrder has no exceptions.
+	// A message whose handler gave up is not recorded in the inbox, so it may fail again at any time.
 	Inbox bool
 
 	// Healthy reports whether a message must not be dead-lettered. If it is nil, any message may be.
@@ -55,8 +55,8 @@ type message struct {
 	effects   []int
 	letters   []int
 	exhausted []int
-	finishes  []int // runs or effects after which the key's next message may run
-	writes    []int // the finishes that update the key's state, and so must be in order
+	finishes  []int // the runs or commits after which the key's next message may run
+	writes    []int // the subset of finishes that updates the key's state, and so must be in order
 	arrivals  []int
 	forwards  []int
 }
@@ -188,7 +188,7 @@ func (c *checker) checkForward(m *message) {
 	}
 }
 
-// abandoned reports whether m ever gave up, was dropped or was dead-lettered.
+// abandoned reports whether m's handler ever gave up, or m was dropped or dead-lettered.
 func (m *message) abandoned() bool { return m.gaveUp || m.dropped || len(m.letters) > 0 }
 
 func allows(may func(string) bool, m *message) bool { return may != nil && may(m.name) }
@@ -209,7 +209,7 @@ func (c *checker) checkArrivals(m *message) {
 	}
 }
 
-// report adds a violation whose excerpt shows the events of m, and those at the other positions.
+// report adds a violation. Its excerpt shows the events of m, and the events at any further positions given.
 func (c *checker) report(rule Rule, m *message, detail string, others ...int) {
 	c.violations = append(c.violations, Violation{
 		Rule: rule, Message: m.name, detail: detail, events: c.events, subjects: slices.Concat(m.events, others),

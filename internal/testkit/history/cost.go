@@ -83,7 +83,8 @@ func (c *checker) checkProbes() {
 	}
 }
 
-// unprobed returns a message that was runnable at position and that the circuit breaker had not probed with, or nil.
+// unprobed returns a message that could run at the given position, and that the circuit breaker had not yet
+// used as a probe. It returns nil if there is none.
 func (c *checker) unprobed(position int) *message {
 	held := map[string]bool{} // keys that are blocked by an older unfinished message
 	for _, m := range c.messages {

@@ -13,7 +13,7 @@ func TestCheckCosts(t *testing.T) {
 	tests := []struct {
 		name      string
 		keyOrder  bool
-		history   string // with one event a second
+		history   string // the events, one second apart
 		wantCosts Costs
 		want      string
 	}{

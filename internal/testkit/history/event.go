@@ -95,9 +95,9 @@ type Event struct {
 	Key     string
 	Version int
 
-	ID   string        // the message-id header of an arrival
-	Text string        // shown in excerpts, but not checked
-	At   time.Duration // since the test began; only CheckCosts needs it
+	ID   string        // the message-id header, for an Arrived event
+	Text string        // a remark that is shown in failure reports, but not checked
+	At   time.Duration // the time since the test began; only CheckCosts needs it
 }
 
 // String returns the event as a line of an excerpt.

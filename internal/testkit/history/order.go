@@ -18,7 +18,7 @@ type versioned struct {
 	version int
 }
 
-// sequences groups the messages by key. place returns the event that has a message's key and
+// sequences groups the messages by key. The callback returns the event that has a message's key and
 // version, or nil to skip the message.
 func (c *checker) sequences(place func(*message) *Event) (sequences []keySequence) {
 	byKey := map[string]keySequence{}
@@ -35,8 +35,8 @@ func (c *checker) sequences(place func(*message) *Event) (sequences []keySequenc
 	return sequences
 }
 
-// inversions finds out-of-order pairs: it calls found for each message whose position is greater than
-// the deadline of a newer message. It passes the newer message with the earliest deadline.
+// inversions calls found for each out-of-order message: one whose position is after the deadline of a
+// newer message. If there are several such newer messages, it passes the one with the earliest deadline.
 func (l keySequence) inversions(position, deadline func(*message) int, found func(old, newer versioned)) {
 	earliest, next := 0, 0 // l[:next] are newer than old, and l[earliest] has the lowest deadline among them
 	for _, old := range l {
@@ -63,7 +63,7 @@ func (l keySequence) finishesBetween(from, to int) (positions []int) {
 	return positions
 }
 
-// checkOutboxOrder compares first and last arrivals, because a new relay may resend messages.
+// checkOutboxOrder checks first arrivals and last arrivals separately, because a new relay may resend messages.
 func (c *checker) checkOutboxOrder() {
 	arrived := func(m *message) *Event {
 		if len(m.arrivals) == 0 {
@@ -85,8 +85,8 @@ func (c *checker) checkOutboxOrder() {
 	}
 }
 
-// checkForwardOrder looks at first arrivals, because a redelivery repeats forwards. It leaves out
-// a message that gave up, which can succeed in a redelivery after newer ones.
+// checkForwardOrder checks only the first arrival of each forwarded message, because a redelivery forwards it
+// again. It skips a message whose handler gave up, since a redelivery of it can succeed after newer messages.
 func (c *checker) checkForwardOrder() {
 	forwarded := func(m *message) *Event {
 		if len(m.forwards) == 0 || m.abandoned() || m.published == nil || m.published.Outcome == Failed {
@@ -149,7 +149,7 @@ func (c *checker) checkKey(l keySequence) {
 		c.report(Overtaken, old.message, detail, slices.Concat(newer.events, l.finishesBetween(newer.firstFinish(), old.firstFinish()))...)
 	})
 
-	// With the inbox, a message that gave up has committed nothing, so its order does not matter.
+	// With the inbox, a handler that gave up has committed nothing, so its message's order does not matter.
 	if c.Inbox {
 		l = slices.DeleteFunc(slices.Clone(l), func(m versioned) bool { return len(m.writes) == 0 })
 	}

@@ -80,7 +80,7 @@ func (v Violation) excerpt() (lines []string) {
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("%7d %v", i, e))
-		// The fault that loses a message comes after the message's last event.
+		// For a lost message, also show the next fault, which is probably the one that lost it.
 		if last := subjects[len(subjects)-1]; i > last || i == last && v.Rule != Lost {
 			break
 		}

@@ -21,8 +21,7 @@ import (
 	"testing"
 )
 
-// maxLineSize limits a line of the client's output. It fits a 64 MiB record in hex,
-// with its other fields.
+// maxLineSize limits a line of the client's output. It is large enough for a hex-encoded 64 MiB record.
 const maxLineSize = 256 << 20
 
 // Program returns the path of the client. It fails the test if the client is not built.

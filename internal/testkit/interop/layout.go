@@ -53,7 +53,7 @@ func (l *layout) addRecord(r Record) error {
 			return nil
 		}
 		if l.nextBeacon == len(l.c.Beacons) && left == 0 {
-			return nil // a beacon is due but not written yet
+			return nil // the file ends here, before the beacon that belongs at this offset
 		}
 		if err := l.checkBeacon(uint32(left)); err != nil {
 			return err

@@ -62,7 +62,7 @@ func (s *scanner) read(n int64) (got []byte, ok bool) {
 	return got, true
 }
 
-// skipBeacon advances past the beacon at the current offset, if one is due. It returns
+// skipBeacon advances past the beacon, if one belongs at the current offset. It returns
 // false if that beacon is incomplete.
 func (s *scanner) skipBeacon() bool {
 	if s.off%s.interval != 0 {

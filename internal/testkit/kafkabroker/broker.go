@@ -24,9 +24,9 @@ import (
 // need more nodes or only slow tests down.
 type Config struct {
 	Partitions int       // num.partitions, the default for new topics; 0 means 1
-	Load       bool      // favor throughput over fast startup
+	Load       bool      // tune the JVM for throughput instead of fast startup
 	Properties []string  // more lines for server.properties
-	Security   *Security // if not nil, Setup adds listeners with TLS and SASL, and fills this in
+	Security   *Security // if not nil, Setup adds TLS and SASL listeners, and stores their details here
 }
 
 // oneNode holds the properties that every broker gets.

@@ -29,7 +29,7 @@ log.cleaner.dedupe.buffer.size=8388608
 `
 
 // StartCluster starts n nodes, at least three, that run until the test ends. Each is a broker and a
-// controller, and has its index as its ID. They reach each other through via.
+// controller, and has its index as its ID. The Route gives the addresses at which they reach each other.
 func StartCluster(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	tb.Helper()
 	jars, err := programtest.Install("jars.sh", "kafkabroker")

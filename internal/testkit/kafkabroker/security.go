@@ -24,8 +24,8 @@ const (
 
 // Security describes a broker's secure listeners. Clients of the plain listener keep all permissions.
 type Security struct {
-	TLSURL        string // requires the client certificate, which has all permissions
-	LoginURL      string // requires TLS and a SASL login
+	TLSURL        string // the listener that requires the client certificate, which has all permissions
+	LoginURL      string // the listener that requires TLS and a SASL login
 	CA, Cert, Key string // PEM files for clients
 }
 
@@ -43,7 +43,7 @@ listener.name.login.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.secur
 listener.name.login.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="%[3]s";
 `
 
-// Token returns an unsigned JWT that logs user in with OAUTHBEARER until it expires.
+// Token returns an unsigned JWT for an OAUTHBEARER login as the given user.
 func Token(user string, lifetime time.Duration) string {
 	encode := base64.RawURLEncoding.EncodeToString
 	expiry := float64(time.Now().Add(lifetime).UnixMilli()) / 1000

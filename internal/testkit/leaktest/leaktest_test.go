@@ -10,7 +10,7 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-// The goroutine outlasts goleak's own short wait. It is a leak only if it also outlasts the timeout.
+// A goroutine that outlives goleak's short built-in wait is not a leak, as long as it exits before the timeout.
 func TestFindLeaksWaitsForGoroutinesToExit(t *testing.T) {
 	others := goleak.IgnoreCurrent()
 	end, ended := make(chan struct{}), make(chan struct{})

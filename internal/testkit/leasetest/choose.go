@@ -16,15 +16,15 @@ const (
 	maxRereads  = 8    // a key counts as recently leased for about this many claims
 )
 
-// choose picks up to n messages, as the PostgreSQL queue's SQL function claim does. A claim first admits
-// new messages, which numbers them and makes them due, and always tries to admit at least one. It prefers
-// the messages that have been due the longest, and returns them in the order of admission.
+// choose picks up to n messages for one fetch (claim), like the PostgreSQL queue's SQL function "claim".
+// It first admits new messages, at least one if possible: they get a sequence number and become due.
+// It then picks the messages that have been due the longest, and returns them in order of admission.
 func (q *Queue) choose(n int) []*Message {
 	lines := q.admittedByKey()
 	due := q.longestDue(n)
 	ready, blocked := q.arrivals(lines, max(n-len(due), 1), len(due) > 0)
 	chosen := chooseDue(lines, due, n)
-	hasRoom := len(due) < n // if due is full, more may be due, and new messages must not overtake them
+	hasRoom := len(due) < n // if n messages are due, there may be more, and new messages must not overtake them
 	runs := make(map[string]int)
 	for _, m := range ready {
 		if m.Key != "" {
@@ -68,8 +68,8 @@ func (q *Queue) longestDue(n int) (due []*Message) {
 	return due[:min(n, len(due))]
 }
 
-// arrivals returns the new messages to admit: up to n that are ready, and any that wait for an older message
-// of their key. If the claim has other work, the second list ends before the first recently leased key.
+// arrivals returns the new messages to admit: up to n that are ready, and any that are blocked by an older
+// message of their key. If there is anything to deliver, the blocked list stops at the first recently leased key.
 func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready, blocked []*Message) {
 	examinable := maxExamined
 	if hasDue {
@@ -101,8 +101,8 @@ func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready
 	return ready, blocked
 }
 
-// chooseDue returns the due messages without a key, and the oldest messages of each due key that is not locked.
-// The keys share the remaining room evenly.
+// chooseDue returns the due messages that have no key, plus the oldest messages of each due key that has no
+// leased message. The remaining room is divided evenly among the keys.
 func chooseDue(lines map[string][]*Message, due []*Message, room int) (chosen []*Message) {
 	keys := make(map[string]bool)
 	for _, m := range due {

@@ -42,18 +42,18 @@ func Limited(deliveries uint32) core.Capabilities {
 
 // Message is the state of one message in a Queue.
 type Message struct {
-	Key        string // empty unless the queue orders keys
+	Key        string // the message key; empty unless the queue orders by key
 	Payload    []byte
-	Deliveries uint32 // not counting refunded deliveries
+	Deliveries uint32 // the delivery count, excluding deliveries that were undone (refunded)
 	Acked      bool
 	GivenUp    bool // the queue dropped the message at its delivery limit
 
 	item      wire.Item
 	index     int       // index in Queue.all
-	place     int       // position in the order of admission, or 0 if no claim has admitted the message
+	place     int       // the sequence number from the first fetch that saw the message, or 0 before that
 	behindKey bool      // the message is not due until its key is released
 	due       time.Time // when the lease or delay ends, or else when the message became ready
-	token     int       // token of the claim that holds the lease, or 0
+	token     int       // identifies the fetch that holds the lease; 0 if none does
 }
 
 // Leased reports whether a lease or a retry delay keeps the message from being claimed.
@@ -99,14 +99,16 @@ func (q *Queue) Each(visit func(*Message)) {
 	}
 }
 
-// Restart simulates a server restart. Leases survive it, but with Refunds their acks are refused and refunded.
+// Restart simulates a server restart. Leases survive it. With the Refunds capability, acks for those leases
+// are refused, and the deliveries do not count as attempts.
 func (q *Queue) Restart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.restarts++
 }
 
-// untimed is the profile with which the Queue reads the memory broker. It has no ack timeout, so no redelivery.
+// untimed is the profile that the Queue uses to read the memory broker. It has no ack timeout, so the
+// memory broker never redelivers.
 var untimed = core.Capabilities{Ack: core.AckSingle}
 
 func (q *Queue) readPublished() {
@@ -143,7 +145,7 @@ func (q *Queue) canClaim() bool {
 	return len(q.available()) > 0
 }
 
-// claim leases messages. With Refunds, it immediately refunds those that exceed room.Bytes.
+// claim leases messages. With the Refunds capability, it immediately requeues those that exceed room.Bytes.
 func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -208,7 +210,7 @@ func (q *Queue) settle(v pluginapi.Verdict) error {
 	return nil
 }
 
-// refund requeues the message and undoes its attempt. Without a delay, it precedes all other due messages.
+// refund requeues the message without counting the attempt. If there is no delay, the message goes to the front.
 func (m *Message) refund(delay time.Duration) {
 	m.Deliveries--
 	m.due, m.token = time.Time{}, 0

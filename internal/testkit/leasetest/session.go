@@ -16,10 +16,10 @@ import (
 
 const (
 	pollInterval = 250 * time.Millisecond
-	batchSize    = 10 // limits fetches and acks for a queue without Refunds
+	batchSize    = 10 // the most messages in one fetch or ack request, for a queue without Refunds
 )
 
-// Fault is a way in which a Session's verdicts fail.
+// Fault is a failure that a test can inject into a Session's acks and requeues.
 type Fault string
 
 // The faults.
@@ -40,7 +40,7 @@ type Session struct {
 	Call func(atBroker func()) error
 	// Has reports whether a fault is currently active. By default none is.
 	Has func(Fault) bool
-	// Excess is how many messages a fetch takes beyond its room.
+	// Excess is how many more messages a fetch takes than it was asked for.
 	Excess int
 
 	queue   *Queue
@@ -104,7 +104,7 @@ func (s *Session) awaitMessage(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// fetch claims messages. If they are slow to arrive it renews their leases, as Subscription.Put requires.
+// fetch leases messages. If the response is slow, it renews their leases, as Subscription.Put requires.
 func (s *Session) fetch(ctx context.Context, room pluginapi.Room) (held []pluginapi.Delivery, err error) {
 	var claimed []pluginapi.Delivery
 	began, lease := time.Now(), s.queue.caps.MaxHold

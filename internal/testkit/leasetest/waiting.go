@@ -36,7 +36,7 @@ func (q *Queue) Waiting() (waiting []pluginapi.QueuedMessage) {
 	return waiting
 }
 
-// Delete removes messages that Waiting has returned, unless a claim holds them now. It returns their IDs.
+// Delete removes messages that Waiting has returned, unless they are now leased. It returns the deleted IDs.
 func (q *Queue) Delete(ids []string) (deleted []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -54,7 +54,7 @@ func (q *Queue) Delete(ids []string) (deleted []string) {
 	return deleted
 }
 
-// unclaimed returns an unacked message that no claim holds, or nil.
+// unclaimed returns the unacked message with this ID, or nil if there is none or a consumer holds it.
 func (q *Queue) unclaimed(id uint64) *Message {
 	identity := identityOf(id)
 	for _, m := range q.unacked {

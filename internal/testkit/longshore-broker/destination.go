@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
-// sizeLimit is the limit in bytes that the conformance suite expects of its --refuse command.
+// sizeLimit is the message size limit, in bytes, that the conformance suite expects its --refuse hook to set.
 const sizeLimit = 2 << 10
 
 // hooks maps command line arguments to the commands that the conformance suite runs.
@@ -45,7 +45,7 @@ var hooks = map[string]func(context.Context, destination) error{
 	"sqs refuse":        limitSQSQueue,
 }
 
-// destination is a name that the suite passes to a command, with the plugin's settings.
+// destination is the queue or topic that the conformance suite passes to a hook, with the plugin's settings.
 type destination struct {
 	name      string
 	URL       string `json:"url"`
@@ -55,7 +55,7 @@ type destination struct {
 }
 
 func runHook(ctx context.Context, hook func(context.Context, destination) error) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute) // instead of the clients' short defaults
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // the clients' default timeouts are too short
 	defer cancel()
 	d := destination{name: os.Getenv("LONGSHORE_CONFORM_NAME"), QueueType: amqp.QueueTypeQuorum}
 	if err := json.Unmarshal([]byte(os.Getenv("LONGSHORE_CONFORM_SETTINGS")), &d); err != nil {
@@ -124,7 +124,7 @@ func createQueue(_ context.Context, d destination) error {
 	})
 }
 
-// limitQueue recreates the queue, because its arguments cannot change.
+// limitQueue sets a size limit on the queue. It must recreate the queue, because queue arguments cannot change.
 func limitQueue(ctx context.Context, d destination) error {
 	return withChannel(d, func(ch *amqp.Channel) error {
 		if _, err := ch.QueueDelete(d.name, false, false, false); err != nil {

@@ -18,8 +18,8 @@ import (
 	transport "github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// faultsSQL blocks publishes to the topic "stalled", and raises an error for messages above a
-// topic's limit. The trigger is created at startup, because that needs a lock on all topics.
+// faultsSQL creates a trigger that blocks publishes to the topic "stalled", and rejects messages above a
+// topic's size limit. It runs at startup, because creating a trigger needs a lock on all topics.
 const faultsSQL = `
 CREATE TABLE public.limits (topic text, max_bytes integer, condition text);
 CREATE FUNCTION public.inject_faults() RETURNS trigger LANGUAGE plpgsql AS $$

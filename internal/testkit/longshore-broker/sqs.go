@@ -17,7 +17,7 @@ import (
 // maxReceiveCount is high enough for every conformance case, and low enough for the suite to reach.
 const maxReceiveCount = 10
 
-// createSQSQueue creates a queue with a redrive policy, without which the plugin cannot reject.
+// createSQSQueue creates a queue with a redrive policy. The plugin needs that policy to reject messages.
 func createSQSQueue(ctx context.Context, d destination) error {
 	dead := "dead" + path.Ext(d.name) // a FIFO queue needs a FIFO dead-letter queue
 	if _, err := moto.CreateQueue(ctx, d.Endpoint, dead, nil); err != nil {

@@ -14,11 +14,11 @@ type alarm struct {
 	at        time.Time
 	seq       uint64
 	fire      func()
-	heapIndex int // in the heap, or -1
+	heapIndex int // the alarm's index in the heap, or -1
 }
 
-// after schedules fire to run after d with b.mu held. The broker dispatches ready
-// messages afterwards. The caller holds b.mu.
+// after schedules a callback to run in d. The callback runs with b.mu held, and the broker
+// then dispatches ready messages. The caller holds b.mu.
 func (b *Broker) after(d time.Duration, fire func()) *alarm {
 	b.alarmsCreated++
 	a := &alarm{b: b, at: time.Now().Add(d), seq: b.alarmsCreated, fire: fire}

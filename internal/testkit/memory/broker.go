@@ -33,7 +33,7 @@ type Broker struct {
 	closed     bool
 	down       bool
 	queues     map[string]*queue
-	queueNames []string // in order of creation
+	queueNames []string // the queue names, in order of creation
 	peers      []*peer
 	consumers  []*consumer
 	groups     map[string]*group // by subscription name
@@ -47,13 +47,13 @@ type Broker struct {
 	watchers   []chan<- struct{}
 
 	// Options that the test has set.
-	syncWithHost    bool                                  // set by SyncWithHost
-	catchUpAll      bool                                  // set by CatchUpAll
-	keepVerdicts    bool                                  // set by KeepVerdicts
-	match           func(subscription, queue string) bool // set by Match; nil means Matches
-	groupWatcher    func(GroupChange)                     // set by WatchGroups
-	totalLimit      uint64                                // set by Limit; 0 means unlimited
-	redeliveryLimit uint64                                // set by LimitRedeliveries; 0 means unlimited
+	syncWithHost    bool                                  // hold back receipts and end-of-queue reports; see SyncWithHost
+	catchUpAll      bool                                  // report CaughtUp on every queue; see CatchUpAll
+	keepVerdicts    bool                                  // record all verdicts; see KeepVerdicts
+	match           func(subscription, queue string) bool // matches subscriptions to queues; nil means the function Matches
+	groupWatcher    func(GroupChange)                     // called when a partition changes owner; see WatchGroups
+	totalLimit      uint64                                // the most deliveries, and the most publishes, allowed; 0 means unlimited
+	redeliveryLimit uint64                                // the most deliveries allowed per message; 0 means unlimited
 	limitReached    bool                                  // totalLimit or redeliveryLimit has been reached
 	loopingRecord   *record                               // the message that reached redeliveryLimit
 	reorderPending  bool                                  // some queue is waiting to reorder messages
@@ -124,7 +124,7 @@ func (b *Broker) Listen(path string) error {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
-				return // closed
+				return // the listener was closed
 			}
 			b.serve(conn)
 		}

@@ -17,7 +17,7 @@ import (
 // sentDelivery is a delivery from a source without acks.
 type sentDelivery struct {
 	r   *record
-	seq uint64 // position among the subscription's deliveries, from 1
+	seq uint64 // the delivery's sequence number in its subscription, from 1
 }
 
 // consumer is one open subscription. Broker.mu guards its fields.
@@ -34,7 +34,7 @@ type consumer struct {
 	sentCount, sentBytes uint64
 	maxCount, maxBytes   uint64
 	unsettled            map[uint64]*record // by delivery ID
-	awaitingHandoff      []sentDelivery     // deliveries without acks that may still be in the plugin
+	awaitingHandoff      []sentDelivery     // deliveries that need no ack, and that the plugin may not have passed on yet
 	batch                []wire.Item
 	batchSize            int
 	caughtUp, ended      bool
@@ -61,8 +61,8 @@ func (b *Broker) matches(subscription, queue string) bool {
 	return subscription == queue || b.match(subscription, queue)
 }
 
-// setCredit sets the limits on the total messages and bytes to deliver. It stops
-// tracking the first handedOff deliveries, which the plugin has passed to the host.
+// setCredit sets the limits on the total messages and bytes to deliver. It also stops
+// tracking the deliveries that the plugin has already passed to the host.
 func (c *consumer) setCredit(handedOff, count, bytes uint64) {
 	c.maxCount, c.maxBytes = count, bytes
 	c.awaitingHandoff = slices.DeleteFunc(c.awaitingHandoff, func(s sentDelivery) bool { return s.seq <= handedOff })
@@ -333,8 +333,8 @@ func (b *Broker) reportIfDrained(c *consumer) {
 		return
 	}
 	if b.syncWithHost && len(c.unreleased) > 0 {
-		// The host may still publish a retry copy of an unreleased delivery, and the
-		// subscription may lack the credit to receive it.
+		// The host may still publish a retry copy of a message that it has not released. The
+		// subscription may then lack the credit to receive that copy.
 		return
 	}
 	end, catchUp := true, true
@@ -370,8 +370,8 @@ func (b *Broker) setAckDeadline(r *record, profile core.Capabilities, d time.Dur
 	})
 }
 
-// void invalidates deliveries and notifies their subscriptions. The messages are
-// requeued if redeliver is set, and lost otherwise.
+// void invalidates deliveries and notifies their subscriptions. The argument redeliver
+// says whether the messages are requeued or lost.
 func (b *Broker) void(rs []*record, redeliver bool, reason string) {
 	ids := map[*consumer][]wire.Item{}
 	var order []*consumer

@@ -14,11 +14,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
-// The commands that a broker sends to a plugin. The comments list the fields of
-// wire.Frame that each one uses.
+// The commands that a broker sends to a plugin, in a wire.Frame.
 const (
-	CommandPanic = "panic" // Name: a Panic constant
-	CommandNoise = "noise" // Name: stream; Num: repetitions; Data: the line
+	CommandPanic = "panic" // panic at the place in Frame.Name, which is a Panic constant
+	CommandNoise = "noise" // write Frame.Data to the stream in Frame.Name, Frame.Num times
 )
 
 // The places where [Client.Panic] can make a plugin panic.

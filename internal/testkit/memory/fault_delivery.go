@@ -62,8 +62,8 @@ func (f *faults) takeDelay() time.Duration {
 	return d
 }
 
-// applyReorder reverses the first messages of each queue that has collected as many as
-// Reorder asked for.
+// applyReorder reverses the first n ready messages of a queue, once the queue has the n
+// messages that were requested with Reorder.
 func (b *Broker) applyReorder() {
 	if !b.reorderPending {
 		return

@@ -37,7 +37,7 @@ const EnvAddress = "LONGSHORE_MEMORY_ADDRESS"
 // PausedPlugin identifies a plugin that is waiting at a point.
 type PausedPlugin struct {
 	PID        int
-	Endpoint   string // "" before Configure
+	Endpoint   string // the endpoint's name; empty before Configure
 	Generation uint64
 	Name       string // subscription name, for AtSubscribe and AtEnd
 }
@@ -48,7 +48,7 @@ type Pause struct {
 	endpoint    string
 	at          Point
 	reached     chan PausedPlugin
-	heldReplies []func() // guarded by b.mu
+	heldReplies []func() // the functions that resume the waiting plugins; guarded by b.mu
 }
 
 // PauseAt blocks every plugin that reaches the point until Release is called. An empty

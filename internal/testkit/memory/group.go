@@ -36,22 +36,22 @@ const (
 // group is a consumer group: the subscriptions that share a name and have a session timeout. Each
 // scope is a partition, which one member owns at a time. Broker.mu guards its fields.
 type group struct {
-	members    []*consumer  // in order of joining; a disconnected one stays until it expires
-	partitions []*partition // in order of their first messages
+	members    []*consumer  // the members, in order of joining; a disconnected member stays until it expires
+	partitions []*partition // the partitions, in order of their first messages
 	rotation   int          // the number of Rebalance calls
 }
 
 type partition struct {
 	name    string
 	owner   *consumer
-	revoked bool // the owner gets no more deliveries, and has yet to hand over
+	revoked bool // the owner was asked to hand the partition over, and gets no more deliveries
 }
 
 // membership is a consumer's place in its group.
 type membership struct {
 	group    *group
 	timeout  time.Duration
-	expiry   *alarm // nil while the consumer is not a member
+	expiry   *alarm // ends the session on a timeout; nil while the consumer is not a member
 	sessions int64  // the number of joins, which identifies the current session
 }
 
@@ -94,7 +94,7 @@ func (b *Broker) mayRead(c *consumer, r *record) bool {
 	return g.partitions[i].owner == c && !g.partitions[i].revoked
 }
 
-// balance assigns the free partitions, and revokes those that belong to another member now.
+// balance assigns the unowned partitions, and revokes those that should move to another member.
 func (b *Broker) balance(g *group) {
 	for _, c := range g.members {
 		var revoked []wire.Item
@@ -144,8 +144,8 @@ func (b *Broker) leave(c *consumer, step GroupStep) {
 	b.takeBack(c, step, func(*partition) bool { return true })
 }
 
-// takeBack frees the matching partitions of c, requeues their unsettled deliveries, and assigns
-// them again.
+// takeBack removes the matching partitions from c, requeues their unsettled deliveries, and
+// reassigns the partitions.
 func (b *Broker) takeBack(c *consumer, step GroupStep, match func(*partition) bool) {
 	g := c.membership.group
 	for _, p := range g.partitions {

@@ -17,7 +17,7 @@ import (
 type deferredReceipt struct {
 	peer *peer
 	item wire.Item
-	seq  uint64 // position among the subscription's deliveries
+	seq  uint64 // the delivery's sequence number in its subscription
 }
 
 // sendOrDeferReceipts sends the receipts in f, except those whose messages a plugin has

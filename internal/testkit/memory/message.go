@@ -11,7 +11,7 @@ import (
 // Message is a message stored in the broker. To publish one, a test sets Payload and
 // optionally Headers, Scope, Profile and Undecodable.
 type Message struct {
-	ID        uint64 // increases across all queues; also the delivery identity
+	ID        uint64 // a number that increases across all queues, and is used as the delivery's identity
 	Queue     string
 	Headers   core.Headers
 	Payload   []byte

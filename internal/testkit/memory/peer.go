@@ -35,7 +35,7 @@ type peer struct {
 	unsent          []*wire.Frame
 	writeDelay      time.Duration // pause before writing each frame; set by Client.Slow
 	pendingCommands map[uint64]chan *core.Fault
-	nextLinks       map[*queue]wire.Link // for each queue, the position that would continue its chain of ordered publishes
+	nextLinks       map[*queue]wire.Link // for each queue, the next position expected in its chain of ordered publishes
 }
 
 func (b *Broker) serve(conn net.Conn) {

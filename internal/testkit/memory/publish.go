@@ -11,7 +11,7 @@ import (
 func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 	receipts := &wire.Frame{Kind: wire.Receipts, Req: f.Req}
 	var held *queue
-	var stored []*record // parallel to receipts.Items
+	var stored []*record // the stored record for each entry of receipts.Items
 	for i := range f.Items {
 		it := &f.Items[i]
 		q := b.queue(it.Name)

@@ -13,7 +13,7 @@ type record struct {
 	heapIndex    int   // index in the ready heap, or -1
 	deliveries   uint32
 	reason       string
-	owner        *peer // with RetainProcess, the only connection that may read it
+	owner        *peer // the only connection that may read the message, if the destination uses RetainProcess
 	deliveryID   uint64
 	consumer     *consumer // the subscription that holds the unsettled delivery, while it is connected
 	profile      uint32    // profile index of the last delivery
@@ -54,12 +54,12 @@ type queue struct {
 	// count header.
 	fingerprintCounts map[string]int
 	paused            bool
-	locksKeys         bool // some record has had a lockedKey
-	endWhenDrained    bool // set by Broker.End
-	reportsCaughtUp   bool // set by Broker.CatchUp
+	locksKeys         bool // some message in the queue has been delivered with OrdersKeys
+	endWhenDrained    bool // end the subscriptions once they have read all messages; see Broker.End
+	reportsCaughtUp   bool // send CaughtUp whenever all messages have been read; see Broker.CatchUp
 	faults            faults
 
-	verdicts []Verdict // recorded only after Broker.KeepVerdicts
+	verdicts []Verdict // the verdicts received, if Broker.KeepVerdicts was called
 }
 
 // pending counts the undelivered and unsettled messages. A released delivery counts

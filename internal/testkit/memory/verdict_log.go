@@ -14,12 +14,12 @@ import (
 
 // Verdict records a verdict that a plugin sent for a delivery.
 type Verdict struct {
-	Number  uint64 // increases across all queues
+	Number  uint64 // a sequence number that increases across all queues
 	Message Message
 	Kind    core.VerdictKind
 	Attempt uint32        // number of times the message has been delivered
-	Delay   time.Duration // for a requeue
-	Reason  string        // for a reject
+	Delay   time.Duration // the delay of a requeue
+	Reason  string        // the reason given for a reject
 	Status  SettleStatus  // the broker's response
 	At      time.Time
 }

@@ -14,7 +14,7 @@ type Totals struct {
 	Published int // messages accepted from tests and plugins
 	Queued, Outstanding, Acked, Rejected,
 	DeadLettered, Sent, Lost int
-	Deliveries int // including redeliveries
+	Deliveries int // the number of deliveries, including redeliveries
 	Duplicates int // messages with the same payload and retry count header as an earlier one
 }
 

@@ -28,7 +28,7 @@ type log struct {
 // logWriter splits a broker's output into lines and adds them to a log.
 type logWriter struct {
 	log     *log
-	divert  func(line string) bool // if set, lines for which it returns true are not added
+	divert  func(line string) bool // if set, filters the lines: those for which it returns true are not added
 	partial []byte                 // the start of a line that is not complete yet
 }
 
@@ -112,7 +112,7 @@ func (l *log) wait(n int, words ...string) bool {
 		select {
 		case <-more:
 		case <-l.exited:
-			exited = true // the last lines still need to be checked
+			exited = true // loop once more, to check the last lines
 		case <-timer.C:
 			return false
 		}

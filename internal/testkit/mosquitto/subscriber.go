@@ -26,8 +26,8 @@ import (
 // markerPrefix starts the topics on which Drain publishes its markers.
 const markerPrefix = "kit/marker/"
 
-// maxLineSize limits a line of mosquitto_sub's output. It fits a 64 MiB message,
-// printed both in hex and as a JSON string.
+// maxLineSize limits a line of mosquitto_sub's output. It is large enough for a 64 MiB
+// message, printed both in hex and as a JSON string.
 const maxLineSize = 512 << 20
 
 // Subscriber is a mosquitto_sub process that stops with the test. Its methods fail the
@@ -40,7 +40,7 @@ type Subscriber struct {
 
 	mu       sync.Mutex
 	received []Message
-	arrived  chan struct{} // signals that received has grown
+	arrived  chan struct{} // signalled when a message has been received
 }
 
 // Subscribe subscribes to filters and waits until the broker has the subscriptions.

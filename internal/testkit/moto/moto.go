@@ -129,8 +129,8 @@ func config(endpoint string) aws.Config {
 	}
 }
 
-// httpClient hides the WriteTo method of a request's body, as the plugin does. That method fails after a
-// fast response, and net/http would then close the connection.
+// httpClient hides the WriteTo method of a request's body, as the plugin does. That method fails if the
+// server responds quickly, and net/http would then close the connection.
 type httpClient struct{}
 
 func (httpClient) Do(request *http.Request) (*http.Response, error) {

@@ -18,7 +18,7 @@ func StartCluster(tb testing.TB, n int) []*daemon.Server {
 	return StartClusterVia(tb, n, daemon.Direct)
 }
 
-// StartClusterVia is like [StartCluster], but the servers reach each other through via.
+// StartClusterVia is like [StartCluster], but the Route gives the addresses at which the servers reach each other.
 func StartClusterVia(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	tb.Helper()
 	var addresses, advertised, routes []string

@@ -58,7 +58,7 @@ func awaitGreeting(ctx context.Context, address string) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second)) // the caller tries again
+	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second)) // the timeout can be short, because the caller tries again
 	_, err = bufio.NewReader(conn).ReadString('\n')
 	return err
 }

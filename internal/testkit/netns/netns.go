@@ -32,12 +32,12 @@ type Host struct {
 	pid     int // a process in the namespace
 	address string
 	servers *Host
-	lastID  atomic.Int64 // numbers the links and rule tables; used only on the servers' Host
+	lastID  atomic.Int64 // the last number used to name a link or rule table; used only on the servers' Host
 }
 
-// Isolate runs a top-level test in a new process and namespace. Call it first, and return if the
-// result is nil: the test has then run in the other process. There, Isolate returns the host of
-// the test and its servers. That process cannot download anything.
+// Isolate reruns a top-level test in a new process and network namespace. Call it first. In the original
+// process it returns nil after the rerun, and the test must return. In the new process it returns the
+// Host on which the test and its servers run. That process cannot download anything.
 func Isolate(t *testing.T) *Host {
 	t.Helper()
 	if os.Getenv(isolatedEnv) == "" {

@@ -136,8 +136,8 @@ func (s *source) applyCondition(w, label string) error {
 	return nil
 }
 
-// stepConditions are the conditions that only say how a step ends. They need no
-// parsing, because the expected cell repeats them as suffixes such as =FAILED.
+// stepConditions lists the conditions that only give the result of a step. They need no
+// parsing, because the row's "expected" cell repeats them as suffixes such as =FAILED.
 var stepConditions = map[string]bool{
 	"publish fails beyond the bound":           true,
 	"publish refused for good":                 true,
@@ -285,8 +285,8 @@ func (r Row) outcomes(label string) ([]rowOutcome, error) {
 	return parseOutcome(cell)
 }
 
-// elementOutcome returns the outcome of the batch element that label names, such as
-// "e2" for the second. If the list has no outcome for that element, it is retried.
+// elementOutcome returns the outcome of one batch element, selected by a label such as
+// "e2" for the second. If the list has no outcome for that element, the element is retried.
 func (r Row) elementOutcome(list []string, label string) ([]rowOutcome, error) {
 	var n int
 	if _, err := fmt.Sscanf(label, "e%d", &n); err != nil {

@@ -18,7 +18,7 @@ const Delay = 7 * time.Second
 // Trial is one test case derived from a row: the planner's inputs and the expected
 // plan.
 type Trial struct {
-	Name    string // label, source, declaration, outcome and attempt, joined
+	Name    string // the label, source, declaration, outcome and attempt, joined into one string
 	Policy  core.Policy
 	Case    core.Case
 	Names   core.Names   // the row's names for the destinations
@@ -122,7 +122,7 @@ func (r Row) Trials() ([]Trial, error) {
 			continue // the host died during the handler, so there is no plan
 		}
 		if len(p.steps) == 1 && strings.HasPrefix(p.steps[0], "REFUSE(") {
-			continue // a startup refusal has no plan
+			continue // the host refuses to start, so there is no plan
 		}
 		sources, err := r.sources(p.label)
 		if err != nil {
@@ -341,8 +341,8 @@ func (r Row) attempts(label string) ([]attempt, error) {
 	return []attempt{{name: cell, number: n}}, nil
 }
 
-// redeliveries returns one attempt for each delivery from the k-th to the ninth, by
-// which the minimum retry delay has stopped growing.
+// redeliveries returns one attempt for each delivery from the k-th to the ninth. The
+// minimum retry delay stops growing by the ninth.
 func redeliveries(r Row, k int) []attempt {
 	var out []attempt
 	for ; k <= 9; k++ {

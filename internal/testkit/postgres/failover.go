@@ -86,13 +86,13 @@ func (s *Server) Freeze(tb testing.TB) {
 		tb.Fatal(err)
 	}
 	for _, pid := range s.frozen {
-		_ = syscall.Kill(pid, syscall.SIGSTOP) // it may have exited
+		_ = syscall.Kill(pid, syscall.SIGSTOP) // ignore the error, because the child may have exited
 	}
 }
 
 func (s *Server) thaw() {
 	for _, pid := range s.frozen {
-		_ = syscall.Kill(pid, syscall.SIGCONT) // it may have exited
+		_ = syscall.Kill(pid, syscall.SIGCONT) // ignore the error, because the child may have exited
 	}
 	s.frozen = nil
 	s.daemon.Process.Signal(syscall.SIGCONT)

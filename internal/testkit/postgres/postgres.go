@@ -37,7 +37,7 @@ type Server struct {
 	daemon    *daemon.Server
 	port      int
 	settings  []string
-	source    *Server // if not nil, the server starts as its standby
+	source    *Server // if not nil, the primary that this server starts as a standby of
 	frozen    []int   // the child processes that Freeze has stopped
 	databases atomic.Int64
 }
@@ -143,7 +143,7 @@ func (s *Server) Stop() {
 func (s *Server) ShutDown(tb testing.TB) {
 	tb.Helper()
 	s.daemon.Process.Signal(syscall.SIGINT)
-	if err := s.daemon.Process.Stop(); err != nil { // Stop sends SIGTERM, which without the SIGINT would wait for the clients
+	if err := s.daemon.Process.Stop(); err != nil { // Stop sends SIGTERM; without the earlier SIGINT, the server would wait for its clients
 		tb.Fatal(err)
 	}
 }

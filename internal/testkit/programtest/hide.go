@@ -45,7 +45,7 @@ func hideInstalled() error {
 		os.Setenv("XDG_DATA_HOME", filepath.Join(cache, "no-data")), // if unset, the home directory is searched
 		os.Unsetenv(handshake.EnvPluginDir),
 		os.Unsetenv(handshake.EnvReattach),
-		// These would point a command without arguments at the user's own service.
+		// These variables would make a command without arguments act on the user's own service.
 		os.Unsetenv("LONGSHORE_JOURNAL"),
 		os.Unsetenv("LONGSHORE_SERVICE"),
 		os.Unsetenv("LONGSHORE_ADMIN"),
@@ -53,7 +53,7 @@ func hideInstalled() error {
 }
 
 // withoutLongshore returns dir if it has none of longshore's programs. Otherwise it returns a
-// directory in cache with links to the other programs, because tests may need those.
+// new directory with links to dir's other programs, because tests may need those.
 func withoutLongshore(dir, cache string) (string, error) {
 	isLongshore := func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "longshore") }
 	entries, _ := os.ReadDir(dir) // PATH may name directories that do not exist

@@ -25,9 +25,9 @@ const (
 	thirdParty = "./test/thirdparty/"
 )
 
-// built caches this test binary's builds, because even a go build with nothing to do takes most
-// of a second.
-var built sync.Map // import paths -> func() (dir string, err error)
+// The map built caches this test binary's builds, because even a go build with nothing to do
+// takes most of a second.
+var built sync.Map // maps import paths to a func() (dir string, err error)
 
 // Path builds a program of this module and returns its path, whose base name is the
 // last element of the import path. The directory also holds other tests' programs. Use
@@ -160,7 +160,7 @@ func builtInRun(run, dir string, importPaths []string) bool {
 	return true
 }
 
-// runFile returns the file that names the last run that built a program.
+// runFile returns the path of the file that records which test run last built a program.
 func runFile(dir, importPath string) string {
 	return filepath.Join(dir, "linked", filepath.Base(importPath)+".run")
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// small is a program that builds quickly.
+// small is the import path of a program that builds quickly.
 const small = "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"
 
 func TestProgramIsRelinkedOnlyWhenStaleAndOncePerRun(t *testing.T) {

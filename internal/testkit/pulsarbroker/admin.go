@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// admin sends a request to the admin API under /admin/v2/. It encodes body and decodes
-// the response into out as JSON. Either may be nil.
+// admin sends a request to the admin API under /admin/v2/. It sends body as JSON, and decodes
+// the JSON response into the last argument. Either may be nil.
 func (s *server) admin(ctx context.Context, method, path string, body, out any) error {
 	var sent io.Reader
 	if body != nil {

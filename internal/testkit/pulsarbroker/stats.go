@@ -79,7 +79,7 @@ func (b *Broker) Backlog(topic, subscription string) int64 {
 	return s.Backlog
 }
 
-// Await polls a topic's statistics until ok accepts them, and returns them. The topic
+// Await polls a topic's statistics until the callback returns true, and returns them. The topic
 // need not exist yet.
 func (b *Broker) Await(topic, what string, ok func(Stats) bool) Stats {
 	b.tb.Helper()

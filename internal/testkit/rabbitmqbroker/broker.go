@@ -40,8 +40,8 @@ func (c Config) Setup(s *daemon.Server) error {
 	if err != nil {
 		return err
 	}
-	// A single broker uses this as its epmd port, so that it never contacts an epmd already on the machine.
-	// A cluster node listens on it for the other nodes.
+	// A single broker uses this spare port as its epmd port, so that it never contacts an epmd that is already
+	// running. A cluster node listens on the spare port for the other nodes.
 	sparePort, err := s.Port()
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (c Config) Setup(s *daemon.Server) error {
 		listenForPeers(cmd, sparePort)
 		return cmd
 	}
-	// Before it logs this, the broker accepts connections but does not tell consumers of a deleted queue.
+	// Wait for this line. Until then, the broker accepts connections but does not notify consumers of a deleted queue.
 	s.Ready = s.HasLogged("Server startup complete")
 	return nil
 }

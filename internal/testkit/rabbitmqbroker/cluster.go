@@ -26,8 +26,8 @@ type node struct {
 	epmdPort int
 }
 
-// StartCluster starts n brokers that form a cluster, and run until the test ends. They reach each
-// other through via. Each takes about nine seconds of CPU time to start.
+// StartCluster starts n brokers that form a cluster, and run until the test ends. The Route gives the
+// addresses at which they reach each other. Each takes about nine seconds of CPU time to start.
 func StartCluster(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	tb.Helper()
 	var epmdPort int
@@ -47,8 +47,8 @@ func StartCluster(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	return daemon.StartCluster(tb, setups)
 }
 
-// redirectEPMD starts a proxy for epmd and returns its port. Erlang cannot advertise another port
-// than it listens on, so the proxy changes the port in epmd's answers.
+// redirectEPMD starts a proxy for epmd and returns its port. An Erlang node can advertise only the port
+// that it listens on, so the proxy changes the port in epmd's responses.
 func redirectEPMD(tb testing.TB, epmdPort, n int, via daemon.Route) int {
 	const found = "w\x00" // PORT2_RESP without an error. The node's port follows, and later its name.
 	proxy := tcpproxy.Start(tb, fmt.Sprint("127.0.0.1:", epmdPort), func(from *bufio.Reader, _ string) ([]byte, int, error) {

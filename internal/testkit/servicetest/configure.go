@@ -43,8 +43,8 @@ func Options(t testing.TB, o any) pluginapi.Options {
 	return options
 }
 
-// CheckFinding returns "" if got is a single finding that has a fix and contains all the words, which are
-// separated by "; ". Otherwise it describes the mismatch.
+// CheckFinding checks that there is exactly one finding, that it has a fix, and that it contains all the
+// words, which are separated by "; ". It returns a description of the mismatch, or "" if there is none.
 func CheckFinding(got []pluginapi.Finding, warning bool, words string) string {
 	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
 		return fmt.Sprintf("got %+v", got)

@@ -112,7 +112,7 @@ func (s *Service) await(ok func() bool, what func() string) {
 	var ended, satisfied bool
 	waittest.Within(waittest.Timeout, func() bool {
 		select {
-		case <-s.done: // checked first, so that ok sees the final state
+		case <-s.done: // check this first, so that the condition sees the final state
 			ended = true
 		default:
 		}

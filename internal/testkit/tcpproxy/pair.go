@@ -13,9 +13,9 @@ type pair struct {
 	p      *Proxy
 	ends   [2]net.Conn // the broker's connection at index ToServer, and the client's at ToClient
 	closed <-chan struct{}
-	cancel func() // signals closed
+	cancel func() // signals that the connections are closed
 
-	stalled bool // by StallClients; guarded by p.mu
+	stalled bool // StallClients has stalled this connection; guarded by p.mu
 }
 
 func (c *pair) close() {

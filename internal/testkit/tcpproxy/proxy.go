@@ -62,16 +62,16 @@ type Proxy struct {
 	*proxy.Proxy
 	tb         testing.TB
 	readPacket Protocol
-	pace       [2]atomic.Int64 // a time.Duration for each direction
+	pace       [2]atomic.Int64 // the delay per packet in each direction, as a time.Duration
 
 	mu          sync.Mutex
-	changed     chan struct{}  // closed and replaced by update
+	changed     chan struct{}  // closed and replaced on every change, to wake waiters
 	started     [2]map[int]int // number of packets written or being written, by direction and type
 	written     [2]map[int]int
 	pairs       map[*pair]bool
 	cuts        []*cut
 	stalled     [2]bool
-	stalls      func(client net.Addr) bool // set by StallClients
+	stalls      func(client net.Addr) bool // selects the clients to stall; set by StallClients
 	recordKinds map[int]bool               // packet types to record
 	recorded    []Packet
 }
@@ -201,8 +201,8 @@ func (p *Proxy) Stall(ds ...Direction) {
 	})
 }
 
-// StallClients is like Stall, but only for the connections whose client address chosen returns
-// true for. That includes later connections.
+// StallClients is like Stall, but only for the client addresses that the callback selects. It also
+// applies to connections that are opened later.
 func (p *Proxy) StallClients(chosen func(client net.Addr) bool) {
 	var open []*pair
 	p.update(func() {

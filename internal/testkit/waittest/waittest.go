@@ -28,7 +28,7 @@ func Until(tb testing.TB, what string, done func() bool) {
 	}
 }
 
-// Count waits until count returns at least want. It fails the test once the count has not
+// Count waits until the counter reaches want. It fails the test once the count has not
 // grown for [Timeout], so a large workload may take as long as a busy machine needs.
 func Count(tb testing.TB, what string, want int, count func() int) {
 	tb.Helper()

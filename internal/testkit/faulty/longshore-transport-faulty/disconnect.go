@@ -69,7 +69,7 @@ func (s *subscription) voidAll() {
 	}
 }
 
-// queueVoid queues v for sending. It is sent after the deliveries that it voids,
+// queueVoid queues v for sending. The host receives v after the deliveries that v cancels,
 // because the send loop has already taken those. The caller holds the queue's lock.
 func (s *subscription) queueVoid(v *pb.Void) {
 	s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Void{Void: v}})

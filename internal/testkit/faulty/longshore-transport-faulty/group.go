@@ -28,8 +28,8 @@ type groupMember struct {
 	joining            bool  // the rebalance has not finished
 	disconnectFileSize int64 // size of the disconnect file at the last ack
 	disconnected       bool  // an ack has failed because of a disconnect
-	acceptsHandover    bool  // the host acts on Handover
-	handingOver        bool  // a Handover has been queued
+	acceptsHandover    bool  // the host has declared that it accepts Handover messages
+	handingOver        bool  // a Handover has been queued for sending
 }
 
 func groupCapabilities() []*pb.Capabilities {
@@ -39,8 +39,8 @@ func groupCapabilities() []*pb.Capabilities {
 	}}
 }
 
-// joinGroup opens the store. If another process has it open, joinGroup asks that
-// process to hand it over by locking the file "join".
+// joinGroup opens the store. If another process has the store open, joinGroup requests a
+// handover by locking the file "join".
 func (p *plugin) joinGroup(ctx context.Context) *pb.Fault {
 	dir := p.settings.dir
 	_ = os.MkdirAll(dir, 0o700) // OpenFile reports the problem
@@ -74,7 +74,7 @@ func (p *plugin) joinGroup(ctx context.Context) *pb.Fault {
 func lockFile(f *os.File, how int) bool { return syscall.Flock(int(f.Fd()), how) == nil }
 
 // handOver voids all deliveries and closes the store. The process then stays idle: it
-// does not take the queues back when the newcomer leaves.
+// does not take the queues back when the other process exits.
 func (p *plugin) handOver() {
 	for _, s := range p.subscriptions() {
 		s.q.mu.Lock()

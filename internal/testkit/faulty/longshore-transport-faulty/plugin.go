@@ -45,8 +45,8 @@ type plugin struct {
 	activePublisher      *publisher
 	supervised           bool
 	leakedMemory         [][]byte // memory that the leak defects keep alive
-	blockedRegistrations sync.Map // ids of registrations that a defect refuses to reopen
-	cancelledDeliveries  sync.Map // for AcksCancelledStream: queue name -> last cancelled stream's unsettled entries, by id
+	blockedRegistrations sync.Map // ids of the subscriptions that a defect prevents from reopening
+	cancelledDeliveries  sync.Map // maps a queue name to its last cancelled stream's unsettled entries; see AcksCancelledStream
 }
 
 func newPlugin() *plugin {
@@ -123,8 +123,7 @@ func openFileAndSocket(dir string) {
 	}
 }
 
-// leakedFiles keeps leaked files and sockets from being closed by the garbage
-// collector.
+// leakedFiles holds the leaked files and sockets, so that the garbage collector does not close them.
 var leakedFiles []any
 
 func (p *plugin) connect(ctx context.Context, _ *pb.ConnectRequest) (*pb.ConnectResponse, error) {

@@ -28,7 +28,7 @@ type publisher struct {
 	p        *plugin
 	stream   grpc.ServerStream
 	behavior *faulty.Behavior
-	queues   map[string]*queue // acquired queues; only readLoop uses the map
+	queues   map[string]*queue // the queues that this publisher has opened; only readLoop uses the map
 
 	mu            sync.Mutex
 	changed       *sync.Cond

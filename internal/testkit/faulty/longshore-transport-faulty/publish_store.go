@@ -138,8 +138,8 @@ func refusedReceipt(o *pb.Outgoing, f *pb.Fault) *pb.Receipt {
 	return &pb.Receipt{Id: o.GetId(), Status: pb.ReceiptStatus_RECEIPT_STATUS_REFUSED, Fault: f}
 }
 
-// tryStall reports whether the message goes to the destination that never answers. If
-// so, it records the id, or returns a fault when too many are stalled.
+// tryStall reports whether the message is for the stalled destination, which never sends receipts.
+// If so, it records the message's id, or returns a fault if too many messages are stalled.
 func (pub *publisher) tryStall(o *pb.Outgoing) (bool, *pb.Fault) {
 	name := pub.p.settings.stalledDestination // needs no lock, because settings do not change after Connect
 	pub.mu.Lock()

@@ -50,7 +50,7 @@ type queue struct {
 	delayed        entryHeap
 	timer          *time.Timer
 	dedup          map[string]bool
-	dedupOrder     []string  // oldest first
+	dedupOrder     []string  // the remembered dedup ids, oldest first
 	popCount       int       // messages popped so far, for the Reorders defect
 	lastReadyAt    time.Time // when enqueue last added a ready message
 }
@@ -217,8 +217,7 @@ func (q *queue) close() {
 	q.changed.Broadcast()
 }
 
-// messageSize returns the bytes of payload and headers, as limits and credit count
-// them.
+// messageSize returns the size of a message's payload and headers. Size limits and credit use this size.
 func messageSize(o *pb.Outgoing) uint64 {
 	n := len(o.GetPayload())
 	for _, h := range o.GetHeaders() {

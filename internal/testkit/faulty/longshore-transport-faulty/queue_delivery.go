@@ -8,7 +8,7 @@ import (
 )
 
 // peek returns the size of the next ready message. Like all queue methods in this file,
-// it requires q.mu.
+// it must be called with q.mu held.
 func (q *queue) peek() (size uint64, ok bool) {
 	if len(q.ready.entries) == 0 || q.journal == nil {
 		return 0, false
@@ -28,7 +28,7 @@ func (q *queue) pop(reorder bool) *entry {
 	return e
 }
 
-// recordDeliveries journals and counts deliveries before they are sent. On error it
+// recordDeliveries counts deliveries and writes them to the journal, before they are sent. On error it
 // returns the messages to the queue.
 func (q *queue) recordDeliveries(es []*entry) error {
 	var records []byte

@@ -14,11 +14,11 @@ import (
 
 // Record types of a queue's journal, with their fields.
 const (
-	opQueue   = 'q' // first record: identity prefix, queue name
-	opPut     = 'p' // published: seq, time, due, Outgoing
-	opDeliver = 't' // delivered: seq
-	opRequeue = 'b' // requeued with a delay: seq, due
-	opRemove  = 'd' // removed: seq
+	opQueue   = 'q' // the first record; holds the identity prefix and the queue name
+	opPut     = 'p' // a publish; holds the sequence number, publish time, due time and message
+	opDeliver = 't' // a delivery; holds the sequence number
+	opRequeue = 'b' // a delayed requeue; holds the sequence number and due time
+	opRemove  = 'd' // a removal; holds the sequence number
 )
 
 // maxRecordSize exceeds the size of any message. A longer record means a corrupt file.

@@ -18,7 +18,7 @@ type settings struct {
 	dir                string // directory of the queues
 	defect             string // defect to simulate; if empty, the file "defect" beside the executable names it
 	stalledDestination string // name of the destination whose publishes get no receipt
-	leaseDuration      string // as a duration string; empty means unlimited
+	leaseDuration      string // the lease as a duration string; empty means unlimited
 	requeueMode        string // "rewinds" makes a requeue void all later deliveries
 	disconnectFile     string // each change of this file's size simulates a disconnect
 	token              string // an unused secret, for testing redaction

@@ -24,7 +24,7 @@ type store struct {
 
 	mu          sync.Mutex
 	dir         string
-	lock        *os.File // nil unless the store is open
+	lock        *os.File // the file that locks the directory; nil unless the store is open
 	persistence *faulty.Persistence
 	queues      map[string]*queue // open queues, by name
 }

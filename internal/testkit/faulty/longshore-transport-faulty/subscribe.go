@@ -29,25 +29,25 @@ type subscription struct {
 	stream   grpc.ServerStream
 	q        *queue
 	behavior *faulty.Behavior
-	done     chan struct{} // closed when finish has run
+	done     chan struct{} // closed when the subscription has been cleaned up
 
 	// The remaining fields are guarded by q.mu.
-	window           *pb.Credit // nil before the first credit
+	window           *pb.Credit // the prefetch limit; nil until the host first grants credit
 	unsettled        map[uint64]*entry
 	released         []*entry // released messages, which are requeued when the connection ends
 	messagesInFlight uint64   // deliveries that count against the window
 	bytesInFlight    uint64
 	nextID           uint64
 	outbox           []*pb.SubscribeResponse
-	deferredVerdicts []*pb.VerdictRun // see Behavior.DefersVerdicts
+	deferredVerdicts []*pb.VerdictRun // verdicts that the DefersVerdicts defect has not applied yet
 	stopped          bool             // no more deliveries will be sent
-	ended            bool             // Ended has been queued
+	ended            bool             // the Ended message has been queued for sending
 	halfClosed       bool             // the host has closed its side of the stream
 	err              error            // the error with which to end the stream
 	finished         bool
 	leaseDuration    time.Duration // lease duration; 0 means unlimited
 	lastRead         time.Time     // when the host's last request arrived
-	member           groupMember   // used only in group mode
+	member           groupMember   // the consumer group state, used only in group mode
 }
 
 func (p *plugin) subscribe(stream grpc.ServerStream) error {
@@ -112,8 +112,8 @@ func (p *plugin) open(stream grpc.ServerStream, start *pb.SubscribeStart) (*subs
 	return s, nil
 }
 
-// register makes s the only stream of its registration. If the previous stream was
-// cancelled, it waits for that stream to finish.
+// register makes s the only stream with the given subscription id. If the previous stream was
+// cancelled, register waits for that stream to finish.
 func (p *plugin) register(ctx context.Context, id uint32, s *subscription) error {
 	for {
 		p.mu.Lock()

@@ -99,8 +99,7 @@ func (s *subscription) canDeliver() bool {
 	return (!s.stopped || ignoresStop) && !s.member.joining && s.hasCredit(0, 0)
 }
 
-// hasCredit reports whether credit would remain after sending this many more messages
-// and bytes.
+// hasCredit reports whether credit would remain after sending the given numbers of messages and bytes.
 func (s *subscription) hasCredit(messages int, bytes uint64) bool {
 	w := s.window
 	if w == nil {

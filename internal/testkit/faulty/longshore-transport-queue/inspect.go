@@ -23,7 +23,7 @@ func (s *session) Queues(context.Context) (queues []pluginapi.Queue, _ error) {
 	return queues, err
 }
 
-// ListQueued leaves the limits and the filters to the SDK.
+// ListQueued lists a queue's messages. It relies on the SDK to apply the query's limits and filters.
 func (s *session) ListQueued(_ context.Context, q pluginapi.QueueQuery) (page pluginapi.QueuePage, _ error) {
 	if q.Queue.Group != "" {
 		return page, nil

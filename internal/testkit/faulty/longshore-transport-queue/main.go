@@ -27,7 +27,7 @@ type settings struct {
 	Address  string        `json:"address"`
 	Lease    core.Duration `json:"lease"`
 	Delays   bool          `json:"delays,omitempty"`    // declare delayed requeues
-	CountLag core.Duration `json:"count_lag,omitempty"` // how far in the past the backlog count's timestamp (CountedAt) is set
+	CountLag core.Duration `json:"count_lag,omitempty"` // backdates the backlog count's timestamp (CountedAt) by this much
 	Defect   string        `json:"defect,omitempty"`
 }
 

@@ -24,7 +24,7 @@ type Broker struct {
 }
 
 type queue struct {
-	maxSize  int // 0 means no limit
+	maxSize  int // the payload size limit; 0 means no limit
 	messages []Message
 }
 
@@ -36,8 +36,8 @@ type Message struct {
 	Due      time.Time // when its delay ends
 	Attempts uint32
 	Consumer int      // the consumer that received it last; 0 after a release
-	Leased   bool     // set only in the reply to List
-	Errors   []string // the error text of each release
+	Leased   bool     // whether a consumer holds the message; set only in the reply to List
+	Errors   []string // the error that was passed to each Release call
 
 	leasedUntil time.Time
 	deleted     bool
@@ -46,19 +46,19 @@ type Message struct {
 // Request is the argument of every call.
 type Request struct {
 	Queue    string
-	Messages []Message     // for Send
-	Lease    time.Duration // for Receive
-	Consumer int           // for Receive
-	Delay    time.Duration // for Release
-	Error    string        // for Release
-	IDs      []int         // for Delete and Release
+	Messages []Message     // the messages that Send stores
+	Lease    time.Duration // the lease duration for Receive
+	Consumer int           // the ID of the consumer that calls Receive
+	Delay    time.Duration // the redelivery delay for Release
+	Error    string        // the error text that Release records
+	IDs      []int         // the messages to delete or release
 }
 
 // Reply is the result of every call.
 type Reply struct {
 	Queues   []string  // the result of the Queues call
-	Failed   []int     // from Send: the indexes of the payloads that were too large
-	Messages []Message // from Receive and List
+	Failed   []int     // the indexes of the messages that Send refused as too large
+	Messages []Message // the messages that Receive or List returns
 }
 
 // Create creates an empty queue. A maxSize of 0 allows any payload.
@@ -74,7 +74,7 @@ func (b *Broker) Create(name string, maxSize int) {
 // Find only checks that the queue exists.
 func (b *Broker) Find(r Request, _ *Reply) error { return b.with(r.Queue, func(*queue) {}) }
 
-// Send stores the messages that fit.
+// Send stores the messages that are within the queue's size limit.
 func (b *Broker) Send(r Request, reply *Reply) error {
 	return b.with(r.Queue, func(q *queue) {
 		for i, m := range r.Messages {

@@ -25,7 +25,7 @@ var script string
 // timeout limits every wait for the peer. It is long enough for a busy machine.
 const timeout = 2 * time.Minute
 
-// maxLineSize limits a line of the script's output. It fits a 64 MiB message in base64.
+// maxLineSize limits a line of the script's output. It is large enough for a 64 MiB message in base64.
 const maxLineSize = 128 << 20
 
 // Peer is a process with libzmq sockets. Its methods and those of its sockets fail the

@@ -42,9 +42,9 @@ type Source struct {
 	Profiles []Profile `json:"profiles,omitempty" doc:"Capability sets."`
 	// Started, if set, replaces Profiles once the subscription is open.
 	Started []Profile `json:"started,omitempty" doc:"Narrower capability sets reported once subscribed."`
-	// OrdersOnRequest limits the profiles' OrdersKeys to subscriptions with KeepOrder.
+	// OrdersOnRequest makes the OrdersKeys capability apply only to subscriptions with KeepOrder.
 	OrdersOnRequest bool `json:"orders_on_request,omitempty" doc:"Orders keys only with KeepOrder."`
-	// OrderedSuffix limits the profiles' OrdersKeys to subscriptions whose name ends in it.
+	// OrderedSuffix makes the OrdersKeys capability apply only to subscriptions whose name has this suffix.
 	OrderedSuffix string `json:"ordered_suffix,omitempty" doc:"Orders keys only for names with this suffix."`
 	// Raw skips the pluginapi.Cumulative wrapper, so cumulative acks reach the broker
 	// unchanged.

@@ -84,7 +84,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	err := c.link.reachPoint(ctx, memory.AtClose, "")
 	c.link.flush(ctx)
 	if ctx.Err() == nil {
-		// Bye is best effort.
+		// The goodbye frame is best effort, so ignore an error.
 		_, _ = c.link.call(ctx, &wire.Frame{Kind: wire.Bye})
 	}
 	session := c.link.session()

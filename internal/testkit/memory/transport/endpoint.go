@@ -19,7 +19,7 @@ type endpoint struct {
 	name       string
 	generation uint64
 	log        *slog.Logger
-	link       *link // set by Connect, or by Configure if it connects early
+	link       *link // the broker connection, set by Connect, or by Configure if it connects early
 }
 
 func (e *endpoint) logger() *slog.Logger {
@@ -45,7 +45,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	}
 	for _, t := range u.Destinations {
 		d := e.settings.Destination(t.Name)
-		p, _ := d.Publishing(t.Name) // checked by Configure
+		p, _ := d.Publishing(t.Name) // Configure has already validated these settings
 		report := pluginapi.TargetReport{Publishing: p, Findings: findings(d.Refuse, d.Warn)}
 		for _, r := range u.Registrations {
 			if r.Name == t.Name || e.transport.match(r.Name, t.Name) {

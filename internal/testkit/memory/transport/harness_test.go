@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// plenty is a window that no test fills.
+// plenty is a prefetch window so large that no test fills it.
 var plenty = pluginapi.Room{Messages: 1000, Bytes: 1 << 20}
 
 // client is a transport in this process, called directly.
@@ -137,7 +137,7 @@ func (c *client) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	return c.wait(c.start(msgs...))
 }
 
-// start publishes and returns without waiting.
+// start publishes messages without waiting, and returns a channel for their receipts.
 func (c *client) start(msgs ...pluginapi.Outgoing) chan indexed {
 	done := make(chan indexed, len(msgs)+1)
 	c.conn.Publish(c.ctx, msgs, func(i int, r pluginapi.Receipt) { done <- indexed{i, r} })

@@ -12,7 +12,7 @@ import (
 // renewalsPerLease is how often a queued delivery is extended within its ack timeout.
 const renewalsPerLease = 4
 
-// scheduleRenewal makes sure that renew runs if any deliveries are queued. The caller holds s.mu.
+// scheduleRenewal schedules a lease renewal if any deliveries are queued. The caller holds s.mu.
 func (s *subscription) scheduleRenewal() {
 	if s.renewing || s.closed || len(s.queue) == 0 {
 		return
@@ -36,7 +36,7 @@ func (s *subscription) renew() {
 	var extensions []wire.Item
 	for _, d := range s.queue {
 		if p := &s.profiles[d.hostDelivery.Profile]; p.Extend {
-			extensions = append(extensions, wire.Item{ID: d.id, Kind: uint8(core.VerdictExtend), Dur: p.MaxHold - 1}) // MaxHold is exclusive
+			extensions = append(extensions, wire.Item{ID: d.id, Kind: uint8(core.VerdictExtend), Dur: p.MaxHold - 1}) // an extension must be shorter than MaxHold
 		}
 	}
 	s.renewing = false

@@ -47,7 +47,7 @@ type link struct {
 	subs           map[uint32]*subscription
 	lastSubID      uint32
 	publishes      map[uint64]*pendingPublish
-	flushed        chan struct{} // closed when publishes becomes empty; nil unless flush is waiting
+	flushed        chan struct{} // closed when no publish is pending; nil unless the method flush is waiting
 	lastPublishID  uint64
 	reportLink     func(pluginapi.LinkState)
 	panicAt        map[string]bool // the places where the broker has asked for a panic

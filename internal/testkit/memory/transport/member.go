@@ -77,7 +77,7 @@ func (m *member) sendHeartbeats() {
 	for {
 		select {
 		case <-ticker.C:
-			_ = m.heartbeat(m.ctx) // the link reports a disconnect
+			_ = m.heartbeat(m.ctx) // ignore the error, because the link reports disconnects itself
 		case <-m.ctx.Done():
 			return
 		}
@@ -103,7 +103,7 @@ func (m *member) epoch() int { return m.expiries + m.disconnects }
 // revoke begins to hand over the partitions in a Revoke frame. The caller holds m.mu.
 func (m *member) revoke(f *wire.Frame) {
 	if m.ctx.Err() != nil {
-		return // Close gives up all partitions
+		return // the member is closing, which gives up all partitions anyway
 	}
 	var scopes []string
 	for i := range f.Items {

@@ -93,7 +93,7 @@ func TestSilentMemberLosesItsPartitionsAndLearnsItLate(t *testing.T) {
 		if d, err := first.confirm(); d != sessionTimeout || err != nil {
 			t.Fatalf("confirm: got %v, %v; want the session timeout", d, err)
 		}
-		// Delay the heartbeat's reply past one session timeout. A delay of two could expire the session twice.
+		// Delay the heartbeat's reply by 1.5 session timeouts. A delay of two timeouts could expire the session twice.
 		link.Slow(sessionTimeout * 3 / 2)
 		if _, waited := second.expect("a1"); waited < sessionTimeout {
 			t.Errorf("the partition moved after %v, within the confirmed time", waited)

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// voidTimeout is the longest time that waitForVoids waits.
+// voidTimeout limits the wait in waitForVoids.
 const voidTimeout = time.Second
 
 // Settle sends verdicts to the broker.
@@ -77,8 +77,8 @@ func (s *subscription) forgetAckedBefore(d *delivery) {
 	}
 }
 
-// waitForVoids waits until Receive has returned the voids caused by a disconnect. The
-// host then sees the voids before the results of the interrupted verdicts.
+// waitForVoids waits until Receive has reported the deliveries that a disconnect invalidated.
+// The host then learns of them before it gets the results of the interrupted acks.
 func (s *subscription) waitForVoids(ctx context.Context) {
 	s.mu.Lock()
 	reported := s.voidsReported

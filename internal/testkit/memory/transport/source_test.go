@@ -259,8 +259,8 @@ func TestOrderAfterARequeue(t *testing.T) {
 	}
 }
 
-// Receive returns no more than its room allows. On Close, messages that were fetched but never returned go
-// back to the queue, even if the source has no acks.
+// Receive returns no more messages than its Room argument allows. On Close, messages that were fetched but
+// never returned go back to the queue, even if the source has no acks.
 func TestRoom(t *testing.T) {
 	for name, kind := range map[string]core.Capabilities{"acks": settings.Queue(), "no acks": settings.Stream()} {
 		t.Run(name, func(t *testing.T) {

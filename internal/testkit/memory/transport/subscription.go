@@ -28,7 +28,7 @@ type subscription struct {
 	mu            sync.Mutex
 	wake          chan struct{} // wakes Receive
 	disconnects   int           // number of disconnects
-	queue         []*delivery   // received, but not yet handed off to the host
+	queue         []*delivery   // deliveries that have arrived but have not been passed to the host
 	unsettled     map[*delivery]struct{}
 	voids         []pluginapi.Void
 	reports       []pluginapi.Report
@@ -36,8 +36,8 @@ type subscription struct {
 	ended         bool
 	endErr        *core.Fault
 	closed        bool
-	renewing      bool          // a call of renew is scheduled
-	voidsReported chan struct{} // closed when Receive takes the voids caused by a disconnect
+	renewing      bool          // a lease renewal is scheduled
+	voidsReported chan struct{} // closed once Receive has reported the deliveries that a disconnect invalidated
 
 	// Totals for the current connection.
 	handedOff, handedOffBytes int64
@@ -156,7 +156,7 @@ func (s *subscription) reportHandoff(intakeStopped bool) {
 	s.reportedHandoff = handedOff
 	s.mu.Unlock()
 	if !unchanged {
-		// The count is irrelevant after a disconnect.
+		// Ignore a failed send, because the count does not matter after a disconnect.
 		_ = s.link.send(&wire.Frame{Kind: wire.Handoff, Sub: s.id, Num: handedOff, Flag: intakeStopped})
 	}
 }
@@ -259,7 +259,8 @@ func (s *subscription) void(f *wire.Frame) {
 	if len(v.Handles) == 0 {
 		return
 	}
-	// The broker sets Flag if no delivery is left. s.unsettled may still list some whose acks are in flight.
+	// Flag means that the broker has no unsettled delivery left. s.unsettled may still list deliveries
+	// whose acks are in flight.
 	if v.Returns && f.Flag && s.hasCumulativeAcks() {
 		clear(s.unsettled)
 		v = voidAll()
@@ -284,9 +285,9 @@ func (s *subscription) dropQueued(match func(*delivery) bool) {
 	s.queue = kept
 }
 
-// hasCumulativeAcks reports whether acks are cumulative. Such a subscription reports a
-// Void with All set when all its deliveries will be redelivered. That resets ack
-// tracking, so acks for the redeliveries do not wait behind the voided deliveries.
+// hasCumulativeAcks reports whether acks are cumulative. If all deliveries of such a
+// subscription will be redelivered, it reports a Void with All set. That resets ack
+// tracking, so acks for the redeliveries do not wait for the old deliveries.
 func (s *subscription) hasCumulativeAcks() bool { return s.profiles[0].Ack == core.AckCumulative }
 
 func voidAll() pluginapi.Void { return pluginapi.Void{All: true, Returns: true} }

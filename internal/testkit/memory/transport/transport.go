@@ -59,7 +59,7 @@ type Transport struct {
 	subscribe       func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)
 	stats           statsFunc
 	reportsHandoffs bool
-	earlyLink       *link // set by DialEarly
+	earlyLink       *link // the broker connection that DialEarly opened, if any
 }
 
 // New returns the transport.
@@ -114,7 +114,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 }
 
 // ceilings returns the strongest capability sets that the transport can offer. Some
-// modes exclude each other, so it returns one set for each valid combination.
+// modes are mutually exclusive, so it returns one set for each valid combination.
 func ceilings() []core.Capabilities {
 	const unlimited = 1 << 62
 	var cs []core.Capabilities
@@ -155,7 +155,7 @@ func (t *Transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 	return t.ConfigureWith(set, s)
 }
 
-// ConfigureWith is like Configure, but uses set in place of the options in s.
+// ConfigureWith is like Configure, but takes the transport's settings directly instead of decoding them from s.
 func (t *Transport) ConfigureWith(set settings.Settings, s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	if err := validateSettings(set); err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ type Conn struct {
 // envelope records which byte slices of a frame are empty, because gob would decode them as nil.
 type envelope struct {
 	Frame Frame
-	Empty []int // indexes into the result of byteSlices
+	Empty []int // the indexes of the empty slices, in the order that byteSlices returns them
 }
 
 // NewConn returns a Conn that owns stream.

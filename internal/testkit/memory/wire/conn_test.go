@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
-// full is a frame with every field set.
+// full returns a frame with every field set.
 func full() *wire.Frame {
 	return &wire.Frame{
 		Kind: wire.Deliver, Req: 1 << 40, Sub: 7, Num: -1, Num2: 2, Num3: -3, Flag: true, Flag2: true,

@@ -13,40 +13,41 @@ import (
 // Kind is the type of a frame.
 type Kind uint8
 
-// The frames that a plugin sends. The comments list the fields that each one uses.
+// The frames that a plugin sends. The comments name the fields of Frame that each one uses.
+// Frame.Sub identifies the subscription, where there is one.
 const (
 	_            Kind = iota
-	Hello             // Text: endpoint; Data: session; Num: PID; Num2: generation; Flag: open the session
-	ReachedPoint      // Text: the point; Name: subscription; answered by Reply
-	Subscribe         // Sub, Name, Profiles; Flag: send identities; Num: session timeout in a group; answered by Reply
-	Unsubscribe       // Sub; Items: deliveries never passed to the host; answered by Reply
-	Credit            // Sub; Num: deliveries passed to the host; Num2, Num3: cumulative message and byte limits
-	Settle            // Sub; Items: verdicts; answered by Results
-	Publish           // Items: messages; answered by Receipts
-	Request           // Items: one message; answered by Reply with one item
-	Seek              // Sub; Num: position kind; Num2: time; Data: position; answered by Reply
-	Bye               // clean shutdown; answered by Reply
-	CommandDone       // answers Command; Fault: set on failure
-	Handoff           // Sub; Num: deliveries passed to the host; Flag: intake has stopped; not answered
-	Released          // Sub; Items: released deliveries; not answered
-	Heartbeat         // Sub; answered by Reply; an expired member gets Expired first, and joins again
-	HandOver          // answers Revoke; Sub, Num, Items: copied from it
+	Hello             // gives the endpoint (Text), session (Data), PID (Num) and generation (Num2); Flag opens the session
+	ReachedPoint      // reports a lifecycle point (Text) and its subscription (Name); the broker sends Reply
+	Subscribe         // opens Name with Profiles; Flag asks for identities, and Num is a group's session timeout
+	Unsubscribe       // closes a subscription; Items lists the deliveries that never reached the host
+	Credit            // sets the total message (Num2) and byte (Num3) limits; Num counts deliveries passed to the host
+	Settle            // carries verdicts in Items; the broker answers with Results
+	Publish           // carries messages in Items; the broker answers with Receipts
+	Request           // carries one request message in Items; the broker's Reply carries the response
+	Seek              // moves a subscription to a position, given by its kind (Num) and a time (Num2) or ID (Data)
+	Bye               // announces a clean shutdown; the broker sends Reply
+	CommandDone       // reports that a Command has run; Fault is set if it failed
+	Handoff           // reports how many deliveries (Num) reached the host; Flag means that no more will
+	Released          // lists, in Items, the deliveries that the host has released
+	Heartbeat         // keeps a group member alive; an expired member gets Expired before the Reply, and joins again
+	HandOver          // confirms a Revoke, and repeats its Num and Items
 )
 
-// The frames that a broker sends. The comments list the fields that each one uses.
+// The frames that a broker sends. Frame.Sub identifies the subscription, where there is one.
 const (
-	Welcome  Kind = iota + 64 // Data: session; Flag: the session was resumed
-	Deliver                   // Sub, Items
-	Voided                    // Sub; Items: voided deliveries; Flag: none is left unsettled; Flag2: they will be redelivered
-	Report                    // Sub, Fault; Text: position
-	CaughtUp                  // Sub
-	End                       // Sub, Fault
-	Reply                     // Req: the request that it answers; Fault, Items
-	Results                   // Sub, Items
-	Receipts                  // Items
-	Command                   // Text: the command; Num, Name, Data: arguments; answered by CommandDone
-	Revoke                    // Sub; Num: the session; Items: scopes; answered by HandOver
-	Expired                   // Sub; the member has lost all its partitions
+	Welcome  Kind = iota + 64 // answers Hello with the session name (Data); Flag means that the session was resumed
+	Deliver                   // carries deliveries in Items
+	Voided                    // voids Items; Flag means no delivery is left, and Flag2 that they will be redelivered
+	Report                    // reports an error (Fault) that belongs to no delivery; Text is its position in the queue
+	CaughtUp                  // reports that the subscription has read all messages
+	End                       // ends a subscription, with an error if Fault is set
+	Reply                     // answers the request whose ID is Req, with an error (Fault) or a result (Items)
+	Results                   // carries the results of verdicts in Items
+	Receipts                  // carries the results of publishes in Items
+	Command                   // asks the plugin to run the command in Text; Num, Name and Data are its arguments
+	Revoke                    // asks a group member to give up the partitions in Items; Num identifies its session
+	Expired                   // tells a group member that it has lost all its partitions
 )
 
 // Frame is one message of the protocol. Kind determines which fields are used.
@@ -101,7 +102,7 @@ func (it *Item) Size() int {
 	return n
 }
 
-// Link is the place of a publish in a chain, or zero. See pluginapi.Outgoing.
+// Link is the position of a publish in a chain of ordered publishes, or zero. See pluginapi.Outgoing.
 type Link struct{ Chain, Index uint64 }
 
 // The statuses of results and receipts.

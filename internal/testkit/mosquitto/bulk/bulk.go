@@ -54,8 +54,8 @@ func Connect(tb testing.TB, brokerURL string) *Client {
 	return c
 }
 
-// Listen subscribes to a filter with QoS 0. Until the test ends, one goroutine calls receive for
-// each message.
+// Listen subscribes to a filter with QoS 0. Until the test ends, one goroutine passes each
+// message to the callback.
 func Listen(tb testing.TB, brokerURL, filter string, receive func(topic string, payload []byte)) {
 	tb.Helper()
 	c := Connect(tb, brokerURL)
@@ -118,7 +118,7 @@ func (c *Client) checkReason(code byte) {
 	}
 }
 
-// reply sends the queued packets, and returns the broker's next one.
+// reply sends the queued packets, and returns the next packet from the broker.
 func reply[P packets.Packet](c *Client) P {
 	c.check(c.stream.Flush())
 	p, err := read[P](c.stream)

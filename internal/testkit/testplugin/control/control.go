@@ -55,7 +55,7 @@ type Breakpoint struct {
 // Resume lets the plugin continue.
 func (v *Breakpoint) Resume() { _ = v.conn.Close() }
 
-// Server receives the steps of plugins, in the test's process.
+// Server runs in the test's process, and receives the steps that plugins report.
 type Server struct {
 	Path   string
 	lis    net.Listener
@@ -68,7 +68,7 @@ type Server struct {
 }
 
 // Listen starts a server on a Unix socket. Plugins pause only at the steps for which
-// hold returns true.
+// the callback returns true.
 func Listen(path string, hold func(step string) bool) (*Server, error) {
 	lis, err := (&net.ListenConfig{}).Listen(context.Background(), "unix", path)
 	if err != nil {

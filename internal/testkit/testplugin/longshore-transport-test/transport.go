@@ -155,8 +155,8 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 
 func (s *subscription) Close(context.Context) error { return nil }
 
-// echo delivers the host's standard input, and prints settled messages to the host's
-// standard output.
+// echo is a subscription that delivers the host's standard input, and prints settled messages
+// to the host's standard output.
 type echo struct {
 	subscription
 	stdio *pluginapi.Stdio
