@@ -27,7 +27,7 @@ const (
 	root   = "../.."
 )
 
-// public lists the trees that hold importable packages.
+// public lists the patterns of the packages that users can import.
 var public = []string{"./core/...", "./pluginapi/...", "./host/...", "./plugins/..."}
 
 func TestAPIOnlyGrows(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// describe returns one self-contained line for each fact about a package that an
-// importer can rely on. A compatible change only adds lines.
+// describe lists a package's exported API, one self-contained fact per line. A backward-compatible
+// change only adds lines.
 func describe(pkg *types.Package, moved moves) []string {
 	d := &description{pkg: pkg, moved: moved}
 	for _, name := range pkg.Scope().Names() {
@@ -23,8 +23,8 @@ func describe(pkg *types.Package, moved moves) []string {
 	return d.lines
 }
 
-// moves maps the new name of a type, such as journaltype.Copy, to the alias that has its released
-// name. Such a type is described under the released name, with all its fields and methods.
+// moves records types that have moved to another package since the release. It maps a type's new name,
+// such as journaltype.Copy, to the alias that keeps the old name. The API listing uses the old name.
 type moves map[string]*types.TypeName
 
 // findMoves finds the types that the release defined, and that are now aliases of a type elsewhere.

@@ -23,7 +23,7 @@ const (
 
 type object = map[string]any
 
-// broker operates one kind of cluster for a trial, using only that broker's native client.
+// broker controls one kind of cluster during a test, using only that broker's native client.
 // A message's payload is its ID.
 type broker interface {
 	String() string
@@ -36,7 +36,7 @@ type broker interface {
 	// checkReplicas returns nil once every node has caught up.
 	checkReplicas(ctx context.Context, urls []string, t topics) error
 
-	// dial returns a producer for the source.
+	// dial returns a producer for the source topic.
 	dial(url string, t topics) (producer, error)
 	// read calls found for each message in the service's destination topic, until ctx ends or reading fails.
 	// Calling it again after a failure skips no messages.
@@ -44,7 +44,8 @@ type broker interface {
 
 	// configure returns the service's endpoint settings, subscription name and subscription options.
 	configure(j job) (settings object, name string, options object)
-	// forward does the service's work with the native client. It runs until ctx ends, and is restarted if it fails.
+	// forward forwards messages as the service does, but with the native client. It runs until ctx ends, and is
+	// restarted if it fails.
 	forward(ctx context.Context, j job, forwarded func(id int)) error
 
 	orderedBroker
@@ -59,13 +60,13 @@ func grace(b broker) time.Duration {
 	return 0
 }
 
-// producer publishes to the source, and waits for the confirmation. Closing it ends that wait.
+// producer publishes to the source topic, and waits for the confirmation. Closing the producer ends that wait.
 type producer struct {
 	publish func(ctx context.Context, id int) error
 	close   func()
 }
 
-// topics is the prefix of one trial's names.
+// topics is the common prefix of one trial's topic and group names.
 type topics string
 
 func (t topics) source() string             { return string(t) + "-source" }

@@ -17,7 +17,7 @@ const (
 	tolerance = 15 * time.Second
 	// reportLimit is the host's one-minute stall threshold, plus the interval between its health checks.
 	reportLimit = time.Minute + 5*time.Second
-	// shownViolations limits the output of a failed trial.
+	// shownViolations is the maximum number of violations that a failed trial prints.
 	shownViolations = 5
 )
 

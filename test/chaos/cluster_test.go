@@ -24,7 +24,7 @@ func startCluster(t *testing.T, b broker) *cluster {
 	return &cluster{broker: b, nodes: b.start(t, n.route), network: n}
 }
 
-// urls returns the addresses of all nodes, starting at the index first.
+// urls returns the addresses of all nodes, rotated so that the node at the given index comes first.
 func (c *cluster) urls(first int) []string {
 	urls := c.nodes.urls()
 	first %= len(urls)

@@ -30,7 +30,7 @@ type everydayBroker struct {
 	interrupts     bool          // reassigns a partition without waiting for its handlers
 	refusesOldAcks bool          // refuses acks from before a restart, so prefetched messages run twice
 	forgetsAcks    bool          // may lose older acks in a restart while keeping newer ones
-	needsSession   bool          // keeps messages only after the service has connected once
+	needsSession   bool          // the broker stores messages only after the service has connected once
 	ackWait        time.Duration // the redelivery delay for the unacked messages of a closed connection
 }
 

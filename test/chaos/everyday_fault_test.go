@@ -15,18 +15,18 @@ import (
 const (
 	// slack allows for the delay between an event in a replica and its report to the test.
 	slack = 3 * time.Second
-	// probes is the number of probes that a default breaker makes in outageTime, plus the successful one.
+	// probes is how many trial calls a default circuit breaker makes in outageTime, plus the one that succeeds.
 	probes = 8
 	// workTime is how long the replicas work before each step of a restart or a deploy.
 	workTime = 5 * time.Second
-	// beforeRestart is the time before a broker restart. It is long enough that redelivering all the messages
-	// acked so far would fail the test.
+	// beforeRestart is how long the replicas run before a broker restart. By then they have acked so many
+	// messages that redelivering them all would fail the test.
 	beforeRestart = 15 * time.Second
 	// ackTime is how long a client or a broker may take to save an ack.
 	ackTime = 5 * time.Second
 	// groupChanges is the number of times that a replica joins or leaves the consumer group in a deploy.
 	groupChanges = 5
-	// downTime is the time between a broker's exit and its start.
+	// downTime is how long a restarted broker stays down.
 	downTime = 2 * time.Second
 )
 
@@ -134,7 +134,7 @@ func (tr *everydayTrial) work() {
 	time.Sleep(workTime)
 }
 
-// hurry lets the handlers run at full speed.
+// hurry signals the replicas to stop slowing their handlers down.
 func (tr *everydayTrial) hurry() {
 	for _, r := range tr.replicas {
 		r.Process.Signal(hurrySignal)

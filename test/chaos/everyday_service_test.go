@@ -60,7 +60,7 @@ func (f flow) rules() []host.Rule {
 	}
 }
 
-// everydayJob is the part of a job that only everyday faults need.
+// everydayJob holds the replica settings that only TestGuaranteesHoldThroughEverydayFaults uses.
 type everydayJob struct {
 	Fault    string
 	Budget   int64
@@ -124,8 +124,8 @@ func (h *faultyHandler) handle(ctx context.Context, m *host.Message[update]) err
 	return ctx.Err()
 }
 
-// isProbe reports whether this call is a circuit breaker's probe. A normal call can start just as the circuit
-// opens, so a probe must also follow a second without calls.
+// isProbe reports whether this handler call is a circuit breaker's probe. A normal call can start just as the
+// circuit opens, so a call counts as a probe only if the previous call was at least a second ago.
 func (h *faultyHandler) isProbe() bool {
 	last := h.lastRun.Swap(new(time.Now()))
 	if last == nil || time.Since(*last) < time.Second {
@@ -140,7 +140,7 @@ func (h *faultyHandler) reportHealed() {
 	h.send(report{Step: &step{Flow: h.flow, Kind: history.Healed}})
 }
 
-// hang blocks all workers twice, as a locked table would.
+// hang blocks all workers for stallTime on two occasions, as a locked database table would.
 func (h *faultyHandler) hang(run int) error {
 	if run == warmUp || run == warmUp+everydayKeys {
 		h.hanging.Lock()
@@ -179,7 +179,7 @@ func (h *faultyHandler) fail(run int) error {
 	return nil
 }
 
-// timeLimit reports the fault as healed when the rate limit should have let the whole backlog through.
+// timeLimit starts a timer, which reports the end of the fault when the rate-limited backlog should be finished.
 func (h *faultyHandler) timeLimit(run int) error {
 	if run == 1 {
 		time.AfterFunc(limitedTime, h.reportHealed)

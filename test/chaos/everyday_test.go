@@ -24,7 +24,7 @@ const (
 	warmUp  = 400
 	// stallTime is the length of a hang or a pause. It outlasts a default lease and its next extension.
 	stallTime = 45 * time.Second
-	// outageTime ends shortly before the eighth probe of a default breaker.
+	// outageTime is how long the handlers fail. The outage ends just before a default breaker's eighth probe.
 	outageTime = 310 * time.Second
 	// circuitResults and longestCircuitPause are the defaults of [host.Circuit].
 	circuitResults      = 20
@@ -39,7 +39,7 @@ const (
 type everydayFault struct {
 	name  string
 	rules []host.Rule
-	// handle runs in the replica's handler. Its argument run numbers the subscription's calls from 1.
+	// handle is called by the replica's handler. Its argument is the number of the handler call, starting at 1.
 	handle func(h *faultyHandler, run int) error
 	// run runs in the test process. It waits for the fault to end, and checks that the fault had an effect.
 	run func(*everydayTrial)
@@ -52,7 +52,7 @@ type everydayFault struct {
 
 func (f everydayFault) String() string { return f.name }
 
-// everydayFaults is in the order in which the faults start.
+// everydayFaults lists the faults in the order in which they start.
 var everydayFaults = []everydayFault{
 	{name: "breaker", rules: breakerRules, handle: (*faultyHandler).fail, run: (*everydayTrial).awaitOutage, long: true},
 	{name: "hang", handle: (*faultyHandler).hang, run: func(tr *everydayTrial) { tr.awaitStalls(2) }},
@@ -81,7 +81,7 @@ func TestGuaranteesHoldThroughEverydayFaults(t *testing.T) {
 	}
 	trials := make([][]*everydayTrial, len(chosenBrokers))
 	var running sync.WaitGroup
-	var starting sync.Mutex // servers take turns, because their startup needs much CPU
+	var starting sync.Mutex // servers start one at a time, because startup is CPU-heavy
 	for i, b := range chosenBrokers {
 		start := func(t *testing.T) server {
 			starting.Lock()

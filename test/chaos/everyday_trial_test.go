@@ -25,22 +25,22 @@ import (
 )
 
 const (
-	// everydayKeys is high enough that some keys have not failed yet when a circuit opens.
+	// everydayKeys is the number of message keys. With this many, some keys have not failed yet when a circuit opens.
 	everydayKeys = 32
-	// keyBurst is how many updates in a row have one key, so that even a small window holds several.
+	// keyBurst is how many consecutive updates share a key, so that even a small prefetch window holds several.
 	keyBurst = 4
-	// recoveryLimit is half a default lease, so a service that waits for a lease to expire fails the test.
+	// recoveryLimit is the time allowed for recovery. It is half a default lease, so waiting for a lease to expire fails.
 	recoveryLimit = 15 * time.Second
 )
 
-// everydayTrial is one everyday fault on one broker.
+// everydayTrial tests one routine disruption, such as a deploy, on one broker.
 type everydayTrial struct {
 	*testing.T
 	fault  everydayFault
 	broker everydayBroker
 	server server
 	uplink *proxy.Proxy  // nil unless the service forwards to an uplink
-	limits history.Costs // limits for each subscription; some faults raise them
+	limits history.Costs // the repeats and recovery time allowed per subscription; some faults raise them
 
 	job      job
 	reports  *os.File
@@ -49,7 +49,7 @@ type everydayTrial struct {
 	ledgers  map[flow]*flowLedger
 	sent     int // messages sent to each subscription
 
-	worst      history.Costs // the highest costs of any subscription
+	worst      history.Costs // the most repeats and the longest recovery of any subscription
 	violations int
 	passed     bool
 }
@@ -172,7 +172,7 @@ func (tr *everydayTrial) addToAll(e history.Event) {
 	}
 }
 
-// drain waits for the backlogs, for as long as a recovery may take. The audit reports what is left.
+// drain waits until all messages are handled, or the recovery limit passes. The audit reports unhandled messages.
 func (tr *everydayTrial) drain() {
 	waittest.Within(tr.limits.Recovery, func() bool {
 		return !slices.ContainsFunc(everydayFlows, func(f flow) bool { return tr.ledgers[f].unwritten() > 0 })
@@ -208,7 +208,7 @@ func (tr *everydayTrial) promises(f flow) history.Promises {
 	}
 }
 
-// limitsOf returns the trial's limits, plus the extra costs that the manual states for the transport.
+// limitsOf returns the repeats and recovery time allowed for f, including the transport's documented extras.
 func (tr *everydayTrial) limitsOf(f flow) history.Costs {
 	limits := tr.limits
 	if tr.fault.restarts && tr.broker.refusesOldAcks && f == byKeyFlow {

@@ -18,16 +18,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// uplinkCutTime is over a minute, after which waiting messages move from RabbitMQ to the journal.
+// uplinkCutTime is how long the uplink is down. After one minute, waiting messages move from RabbitMQ to the journal.
 const uplinkCutTime = 70 * time.Second
 
-// uplinkJob is an MQTT broker to which a replica forwards each update, on the topic FLOW/KEY.
+// uplinkJob configures the MQTT broker to which a replica forwards each update, on the topic FLOW/KEY.
 type uplinkJob struct {
 	Plugin host.Plugin
 	URL    string
 }
 
-// startUplink starts a Mosquitto behind a proxy, and records the forwards that reach it.
+// startUplink starts a Mosquitto behind a proxy, and records the forwarded messages that reach it.
 func (tr *everydayTrial) startUplink() *uplinkJob {
 	b := mosquitto.Start(tr, mosquitto.Config{Quiet: true, DefaultLimits: true})
 	tr.uplink = proxy.Start(tr, b.Address())
@@ -45,7 +45,7 @@ func (tr *everydayTrial) startUplink() *uplinkJob {
 func (tr *everydayTrial) cutUplink() {
 	tr.work()
 	tr.uplink.Refuse()
-	tr.uplink.CutAt(proxy.ToClient, proxy.Puback, 1, proxy.Before) // so that a forward is in flight
+	tr.uplink.CutAt(proxy.ToClient, proxy.Puback, 1, proxy.Before) // drop the connection while a forwarded message is unconfirmed
 	waittest.Until(tr, "the uplink is cut", func() bool { return tr.uplink.Open() == 0 })
 	tr.addToAll(history.Event{Kind: history.Note, Text: "the uplink is cut"})
 	tr.checkBacklogs()
@@ -62,7 +62,7 @@ func (tr *everydayTrial) cutUplink() {
 	}
 }
 
-// auditUplink checks that no more forwards were repeated than could be in flight at the cut.
+// auditUplink checks that the uplink got no more duplicates than there were messages in flight when it went down.
 func (tr *everydayTrial) auditUplink() {
 	repeats := 0
 	for _, l := range tr.ledgers {

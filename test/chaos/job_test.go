@@ -25,7 +25,7 @@ const jobEnv = "LONGSHORE_CHAOS_JOB"
 const (
 	serviceName = "chaos"
 	workers     = 4
-	// handlerTime is long enough that a handler is running during most faults and shutdowns.
+	// handlerTime is how long a handler takes. It is long enough that most faults and shutdowns interrupt one.
 	handlerTime = 50 * time.Millisecond
 )
 

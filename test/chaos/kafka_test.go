@@ -30,7 +30,7 @@ func (kafkaBroker) start(t *testing.T, via daemon.Route) nodes {
 	return daemons(kafkabroker.StartCluster(t, clusterSize, via))
 }
 
-// dialKafka returns a client that looks for a new leader sooner than by default.
+// dialKafka returns a client that looks for a new leader sooner than a default client would.
 func dialKafka(urls []string, options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options,
 		kgo.SeedBrokers(urls...), kgo.DisableClientMetrics(), kgo.MetadataMinAge(time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)

@@ -29,8 +29,8 @@ func (natsBroker) start(t *testing.T, via daemon.Route) nodes {
 	return daemons(natsbroker.StartClusterVia(t, clusterSize, via))
 }
 
-// dialNATS connects to the first server that answers. By default, the client would take minutes
-// to leave a frozen one.
+// dialNATS connects to the first server that answers. It pings often, because a default client would take
+// minutes to leave a frozen server.
 func dialNATS(urls ...string) (jetstream.JetStream, error) {
 	conn, err := nats.Connect(strings.Join(urls, ","), nats.DontRandomize(), nats.PingInterval(requestTimeout), nats.MaxReconnects(-1))
 	if err != nil {
@@ -129,8 +129,8 @@ func (natsBroker) read(ctx context.Context, url string, t topics, found func(int
 	})
 }
 
-// fetchNATS calls handle for each message, until ctx ends or something fails. Its requests are
-// short, so that it soon replaces one that an election has lost.
+// fetchNATS calls handle for each message, until ctx ends or something fails. Its pull requests expire
+// quickly, so that a request lost in a leader election is soon replaced.
 func fetchNATS(ctx context.Context, consumer jetstream.Consumer, handle func(jetstream.Msg) error) error {
 	for ctx.Err() == nil {
 		batch, err := consumer.Fetch(16, jetstream.FetchMaxWait(time.Second))
@@ -168,7 +168,7 @@ func (natsBroker) forward(ctx context.Context, j job, forwarded func(int)) error
 	}
 	return fetchNATS(ctx, consumer, func(m jetstream.Msg) error {
 		err := persist(ctx, func() error {
-			_, err := js.Publish(context.Background(), j.Topics.destination(bareTeam), m.Data()) // has the default timeout
+			_, err := js.Publish(context.Background(), j.Topics.destination(bareTeam), m.Data()) // without a deadline, the client uses its default timeout
 			return err
 		})
 		if err != nil {

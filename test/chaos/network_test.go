@@ -31,7 +31,7 @@ type link struct {
 
 func newNetwork(t *testing.T) *network { return &network{t: t, links: map[string]link{}} }
 
-// route is a [daemon.Route].
+// route implements [daemon.Route]. It returns the address of a proxy in front of a node's listener.
 func (n *network) route(node int, listener string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -40,7 +40,7 @@ type orderedBroker interface {
 
 // layout describes how two replicas share a topic.
 type layout struct {
-	shards     int // the parts of a topic, each of which goes to one replica
+	shards     int // the number of parts that a topic is split into; each part goes to one replica
 	secondRole role
 	keysMove   bool // a key goes to whichever replica polls first, until that replica has acked its messages
 }

@@ -67,7 +67,7 @@ func (l *flowLedger) add(e history.Event) {
 	l.events = append(l.events, e)
 }
 
-// record adds an event of an update. Record Published or Committed before sending it.
+// record adds an event for update u. A Published or Committed event must be recorded before u is sent.
 func (l *flowLedger) record(u update, e history.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +90,7 @@ func (l *flowLedger) record(u update, e history.Event) {
 	l.events = append(l.events, e)
 }
 
-// waitingUpTo returns the sent versions up to last that have not completed.
+// waitingUpTo returns the versions <= last that were sent and have not completed.
 func (l *flowLedger) waitingUpTo(last int) (versions []int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +103,7 @@ func (l *flowLedger) waitingUpTo(last int) (versions []int) {
 	return versions
 }
 
-// all returns the events so far. They never change.
+// all returns the events so far. Recorded events are never modified, so the caller needs no lock.
 func (l *flowLedger) all() []history.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()

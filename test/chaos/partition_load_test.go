@@ -34,7 +34,7 @@ const (
 type update struct {
 	Key       string
 	Version   int
-	SlowUntil time.Time `json:",omitzero"` // the handler is slow if it starts before then
+	SlowUntil time.Time `json:",omitzero"` // the handler runs slowly if it starts before this time
 
 	slot int // the key's index among the active keys
 }
@@ -81,7 +81,7 @@ func newKeyedLoad(t *testing.T, client orderedClient, names topics, databaseURL 
 // changeKeys switches to new keys, so that no later update can hide a stale value of an old key.
 func (l *keyedLoad) changeKeys() { l.generation++ }
 
-// runUntil keeps sending updates, and reports whether done returns true before the deadline.
+// runUntil sends updates until the function done returns true. It returns false if the deadline passes first.
 func (l *keyedLoad) runUntil(deadline time.Time, done func() bool) bool {
 	return waittest.Within(time.Until(deadline), func() bool {
 		if time.Since(l.lastRound) >= roundInterval {

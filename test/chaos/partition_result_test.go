@@ -14,7 +14,7 @@ import (
 type partitionResult struct {
 	broker, partition               string
 	messages, lost, stale, repeated int
-	takeover, recovery              time.Duration // takeover counts from the start of the cut, and recovery from its end
+	takeover, recovery              time.Duration // measured from the start and from the end of the outage, respectively
 	failed                          bool
 }
 

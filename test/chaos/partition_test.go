@@ -17,9 +17,9 @@ import (
 const (
 	// shortCut is a network outage that ends before another replica can take over.
 	shortCut = 4 * time.Second
-	// normalCut outlasts a replica's lease and a Kafka session.
+	// normalCut is a network outage that outlasts a replica's lease and a Kafka session.
 	normalCut = 20 * time.Second
-	// longCut also outlasts NATS's ack wait and the publish timeout.
+	// longCut is a network outage that also outlasts NATS's ack wait and the publish timeout.
 	longCut = 45 * time.Second
 )
 
@@ -28,7 +28,7 @@ type partition struct {
 	name             string
 	broker, database bool // which servers the replica is cut off from
 	traffic          netns.Traffic
-	lasts            time.Duration // the minimum duration of the cut
+	lasts            time.Duration // the minimum duration of the outage
 	// healsEarly restores the network while Pulsar still has the old connection, and would accept its packets.
 	healsEarly  bool
 	oneDatabase bool   // the topics are in the journal's database

@@ -22,7 +22,7 @@ import (
 const (
 	// resumeLimit is the timeout for a takeover during a network cut, and for the recovery after it.
 	resumeLimit = time.Minute
-	// quietAfter is how long after the cut begins the load switches to new keys.
+	// quietAfter is the time from the start of the network cut until the load switches to new keys.
 	quietAfter = 3 * time.Second
 	// stragglerTime is the wait for late duplicates. It outlasts NATS's ack wait and the next TCP retransmission.
 	stragglerTime = 35 * time.Second
@@ -51,7 +51,7 @@ func (tr *partitionTrial) run(servers *netns.Host) {
 	reports, stopListening := listen(tr.T, tr.record)
 	victimHost := servers.Attach(tr)
 
-	// The victim starts alone, so that it becomes the relay and the active consumer.
+	// The victim, which will be cut off, starts alone so that it becomes the outbox relay and the active consumer.
 	tr.victim = tr.start("victim", consumerRole, victimHost, reports)
 	tr.await("the victim works", tr.caughtUp(flows))
 	tr.healthy = tr.start("healthy", tr.broker.layout().secondRole, servers, reports)
@@ -126,7 +126,7 @@ func (tr *partitionTrial) sendBacklog() bool {
 	before, layout := tr.load.version, tr.broker.layout()
 	tr.load.sendBacklog(layout.shards)
 	last := tr.load.version
-	if layout.keysMove { // the victim may get a key's first update without the rest, so wait for a later one
+	if layout.keysMove { // the victim may get only a key's first update, so wait until it starts a later update
 		before += layout.shards
 	}
 	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
@@ -185,7 +185,7 @@ func (tr *partitionTrial) await(what string, c condition) {
 }
 
 // expect keeps the load running until the conditions are met, and returns how long that took.
-// After the limit the trial fails, but goes on to check the messages.
+// If a condition is not met in time, the test fails but continues, so that the messages are still checked.
 func (tr *partitionTrial) expect(what string, since time.Time, limit time.Duration, conditions ...condition) time.Duration {
 	tr.Helper()
 	for _, c := range conditions {

@@ -24,7 +24,7 @@ import (
 // postgresPoll is the average time between the queries of the test's own readers.
 const postgresPoll = 100 * time.Millisecond
 
-// postgresBroker implements broker for the postgres transport. The bare client uses a plain table as its queue.
+// postgresBroker implements broker for the postgres transport. The native client uses a plain table as its queue.
 type postgresBroker struct{}
 
 func (postgresBroker) String() string { return "PostgresQueue" }

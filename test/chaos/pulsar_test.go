@@ -28,7 +28,7 @@ const (
 	pulsarPartitions = 3
 	// pulsarTopicPath precedes a topic's name in the admin API.
 	pulsarTopicPath = "/admin/v2/persistent/public/default/"
-	// pulsarReader is the subscription that keeps a destination's messages.
+	// pulsarReader names the subscription that makes Pulsar retain a destination's messages.
 	pulsarReader = "reader"
 )
 
@@ -220,7 +220,7 @@ func (pulsarBroker) read(ctx context.Context, url string, t topics, found func(i
 
 func (pulsarBroker) configure(j job) (object, string, object) {
 	settings := object{"url": pulsarServiceURL(j.URLs...)}
-	if j.Role == "" { // not in partition trials, where the admin API's port is not cut off
+	if j.Role == "" { // partition trials omit the admin API, because they do not block its port
 		settings["admin_url"] = pulsarAdminURL(j.URLs[0])
 	}
 	return settings, j.Topics.source(), object{"subscription": j.Topics.group(serviceTeam)}

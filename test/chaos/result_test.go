@@ -16,7 +16,7 @@ type result struct {
 	messages, lost, dead, repeated, exits int
 	pause, barePause                      time.Duration // the longest gap in forwarding, for the service and the native client
 	recovery, bareRecovery                time.Duration // the longest recovery, for the service and the native client
-	unreadyAfter, stalledAfter            time.Duration // time into the service's pause until Health reported it, or 0
+	unreadyAfter, stalledAfter            time.Duration // how long Health took to report a pause; 0 if it never did
 	failed                                bool
 }
 

@@ -119,8 +119,8 @@ func exhaustThePooler(tr *setupTrial) {
 	})
 }
 
-// setupTrial is two replicas whose inbox handlers add a row for each message. They run in the test's
-// process, since only their database fails.
+// setupTrial runs two replicas whose inbox handlers add a row for each message. The replicas run in
+// the test's process, since only their database fails.
 type setupTrial struct {
 	*testing.T
 	broker    broker
@@ -132,11 +132,11 @@ type setupTrial struct {
 	hosts     []*host.Host
 	runs      atomic.Int64 // handler calls
 	failures  atomic.Int64 // runs that were not a message's first attempt
-	gate      sync.RWMutex // handlers wait while the test holds it
+	gate      sync.RWMutex // the test locks this to block the handlers
 	atGate    atomic.Int64
 }
 
-// publish creates the backlog. PostgresQueue keeps it in the same database.
+// publish creates the backlog. With the postgres transport, the backlog is in the journal's database.
 func (tr *setupTrial) publish(url string, messages int) {
 	tr.url, tr.brokerURL, tr.messages = url, url, messages
 	tr.pool = postgres.Pool(tr, fmt.Sprint(url, "&target_session_attrs=read-write&pool_max_conns=", tr.workers))

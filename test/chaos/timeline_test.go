@@ -33,7 +33,7 @@ func (l *timeline) add(r report) {
 	l.entries = append(l.entries, entry{r, time.Now()})
 }
 
-// all returns the entries so far. They never change.
+// all returns the entries so far. Recorded entries are never modified, so the caller needs no lock.
 func (l *timeline) all() []entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +50,7 @@ func (l *timeline) latest(matches func(entry) bool) (entry, bool) {
 	return entry{}, false
 }
 
-// teamWorks reports whether a team has forwarded, for each key, a message with an ID of at least first.
+// teamWorks reports whether a team (the service or the native client) has forwarded an ID >= first for every key.
 func (l *timeline) teamWorks(of team, first int) bool {
 	for key := range keys {
 		_, ok := l.latest(func(e entry) bool {
@@ -63,7 +63,7 @@ func (l *timeline) teamWorks(of team, first int) bool {
 	return true
 }
 
-// replicaWorks reports whether a replica has forwarded a message with an ID of at least first.
+// replicaWorks reports whether the named replica has forwarded a message with an ID >= first.
 func (l *timeline) replicaWorks(name string, first int) bool {
 	_, ok := l.latest(func(e entry) bool { return e.Replica == name && e.Forwarded != nil && *e.Forwarded >= first })
 	return ok
@@ -82,7 +82,7 @@ func (l *timeline) pluginPID(name string) int {
 	return e.PluginPID
 }
 
-// pauses returns the gaps in a team's forwarding between two times, the longest first.
+// pauses returns the periods in which the service or the native client forwarded nothing for a key, longest first.
 func (l *timeline) pauses(of team, from, to time.Time) (pauses []pause) {
 	last := slices.Repeat([]time.Time{from}, keys)
 	for _, e := range l.all() {
@@ -99,7 +99,7 @@ func (l *timeline) pauses(of team, from, to time.Time) (pauses []pause) {
 	return pauses
 }
 
-// reportedAfter returns how far into a pause a replica's health first matched, or 0 if none did.
+// reportedAfter returns the time from the start of p to the first matching health report in p, or 0 if there is none.
 func (l *timeline) reportedAfter(p pause, matches func(health) bool) time.Duration {
 	for _, e := range l.all() {
 		if e.Health != nil && matches(*e.Health) && e.at.After(p.from) && e.at.Before(p.to) {

@@ -43,7 +43,7 @@ func runTrial(t *testing.T, c *cluster, f fault) {
 	defer func() {
 		r.failed = t.Failed()
 		results = append(results, r)
-		c.restore(t) // for the next trial, if this one has ended early
+		c.restore(t) // clean up for the next trial, in case this one ended early
 	}()
 	tr := newTrial(t, c, topics(fmt.Sprint(f.name, len(results))))
 	reports, stopListening := listen(t, tr.record)
@@ -162,8 +162,8 @@ func (tr *trial) awaitAllReplicas() recovery {
 	return took
 }
 
-// worksFully reports whether a team has forwarded a message with an ID of at least first for every
-// key. Each of its replicas must also be ready, and have forwarded such a message.
+// worksFully reports whether a team (the service or the native client) has forwarded an ID >= first for
+// every key. Each of the team's replicas must also be ready, and have forwarded such an ID.
 func (tr *trial) worksFully(of team, first int) bool {
 	for _, r := range tr.running() {
 		ready := r.Team == bareTeam || tr.timeline.health(r.Name).Ready
@@ -175,7 +175,7 @@ func (tr *trial) worksFully(of team, first int) bool {
 }
 
 // drain reads the destination until all messages have arrived, and shuts the replicas down.
-// The history shows the messages that never arrive.
+// Messages that never arrive are reported later, when the history is checked.
 func (tr *trial) drain(stopListening func()) {
 	stopReading := background(tr.T, func(ctx context.Context) {
 		persist(ctx, func() error {

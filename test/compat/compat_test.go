@@ -33,7 +33,7 @@ import (
 // bin is the directory that holds today's CLI and plugins.
 var bin string
 
-// transports are the plugins in bin.
+// transports lists the names of the bundled transport plugins.
 var transports = strings.Split(process.BundledNames, ", ")
 
 func TestMain(m *testing.M) {
@@ -57,8 +57,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// Each service prints the key, payload and headers of its records: all of them,
-// those from a sequence number on, or those after the stored group position.
+// Each service file prints the key, payload and headers of a stream's records. It reads all records,
+// or starts at a sequence number, or resumes from the stored group position.
 func TestStreamsReadAsInTheReleaseThatWroteThem(t *testing.T) {
 	each(t, "releases/*/*.txt", func(t *testing.T, path string) {
 		got := run(t, copyStream(t, filepath.Dir(path)), strings.TrimSuffix(filepath.Base(path), ".txt"), "")
@@ -86,7 +86,7 @@ func TestStoredGroupPositionAdvances(t *testing.T) {
 	})
 }
 
-// explain validates a service file against the plugins without connecting them.
+// The test runs "longshore explain", which validates a service file against the plugins without connecting.
 func TestServiceFilesLoadWithEverySubscription(t *testing.T) {
 	type subscription struct {
 		Endpoint string `json:"endpoint" yaml:"from"`
@@ -163,7 +163,7 @@ func copyStream(t *testing.T, release string) string {
 	return dir
 }
 
-// run runs a service to its end and returns its output.
+// run runs a service until it exits, and returns its output.
 func run(t *testing.T, stream, service, stdin string) string {
 	t.Helper()
 	return string(longshore(t, stream, stdin, "run", "testdata/services/"+service+".yaml"))

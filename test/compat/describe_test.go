@@ -79,13 +79,13 @@ func changesAt(path string, old, now any) (changes []string) {
 	return changes
 }
 
-// isCompatible reports whether changing a non-object field from old to now is backward compatible.
+// isCompatible reports whether the change to a non-object field's value is backward compatible.
 func isCompatible(field string, old, now any) bool {
 	oldItems, _ := old.([]any)
 	items, _ := now.([]any)
 	_, isText := now.(string)
 	switch {
-	case old == nil: // a transport that had no options may get some
+	case old == nil: // adding options to a transport that had none is compatible
 		return true
 	case isText && (field == ".description" || field == ".version"):
 		return true

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-// The inbox detects a duplicate by inserting its mark, so reading and writing use the same format.
+// The inbox detects a duplicate by inserting a record (mark) for the message, so reads and writes share a format.
 // This test therefore also shows that an earlier release recognizes the marks that today's code writes.
 func TestInboxMarksStillSkipTheirMessages(t *testing.T) {
 	server := postgres.New(t, "fsync=off")
@@ -83,7 +83,7 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 	s.deliver("event", sampleEvent("other data", "2").With(core.IDHeader, "message 7"))
 	s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
 
-	if filepath.Base(release) != "0885b0ed" { // that release's event marks do not cover the data, so they no longer match
+	if filepath.Base(release) != "0885b0ed" { // that release did not include an event's data in its inbox mark, so its marks no longer match
 		s.deliver("event", resentEvent("second send"))
 		s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
 	}

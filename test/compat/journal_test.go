@@ -72,8 +72,8 @@ func openSQLite(t *testing.T, path string) (*journal.Journal, *journal.Admin) {
 	return j, admin
 }
 
-// resume starts the shop on a stored journal, and checks that it does the work that
-// the recorder left there.
+// resume starts the shop on a recorded journal, and checks that it finishes the work that
+// [shop.leaveWork] stored there.
 func (s *shop) resume() {
 	t := s.t
 	_, err := s.admin.RunNow(t.Context(), journal.Filter{})
@@ -98,7 +98,7 @@ func (s *shop) resume() {
 	s.wantPublished("reminders", "reminder")
 	s.wantCalls("invoices", "invoice \x00\xff, attempt 2")
 	s.wantCalls("alice", "alice 1, attempt 2", "alice 2, attempt 1", "alice 3, attempt 1")
-	s.wantCalls("orders", "order 3, attempt 1") // the replay that was waiting for a host
+	s.wantCalls("orders", "order 3, attempt 1") // this dead letter's replay was requested while no host was running
 
 	// The key bob is blocked by a stored dead letter, so a new message must wait too.
 	s.deliver("accounts", sample("bob 4").With("partition-key", "bob"))

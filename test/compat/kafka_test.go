@@ -32,7 +32,7 @@ const (
 	kafkaPartitions = 3
 )
 
-// kafkaStart is the start option of the recorded group.
+// kafkaStart is the time from which the recorded consumer group starts reading.
 var kafkaStart = time.Date(2026, 1, 31, 8, 0, 0, 250e6, time.UTC)
 
 // kafkaCommit is what a broker stores for a group and a partition.
@@ -105,8 +105,8 @@ func newKafkaCluster(t *testing.T) *kafkaCluster {
 	return &kafkaCluster{Cluster: cluster, t: t, ctx: ctx, client: client}
 }
 
-// leaveCommits runs a new group, and returns its commits. Partition 0 commits an acked offset, and
-// partition 1 its start offset. Partition 2 has no leader, so its commit records the start time.
+// leaveCommits runs a new consumer group, and returns its commits. It commits an acked offset for partition 0,
+// and the start offset for partition 1. Partition 2 has no leader, so its commit records the start time.
 func (c *kafkaCluster) leaveCommits() (commits []kafkaCommit) {
 	restore := c.removeLeader(2)
 	member := c.join(kafkaStart.Format(time.RFC3339Nano))
@@ -174,7 +174,7 @@ func (c *kafkaCluster) join(start string) pluginapi.Subscription {
 	return member
 }
 
-// firstOfEach waits for the first delivery of n partitions, and returns them in partition order.
+// firstOfEach waits for the first delivery from each of n partitions, and returns them in partition order.
 func (c *kafkaCluster) firstOfEach(member pluginapi.Subscription, n int) (deliveries []pluginapi.Delivery) {
 	first := make(map[string]pluginapi.Delivery)
 	for len(first) < n {

@@ -33,7 +33,7 @@ func checkPlugins(t *testing.T, recorded string) {
 	wantFields(t, u.listPlugins(), filepath.Join(recorded, "list.json"))
 	u.wantBuild("current")
 
-	// The recorded plugins are scripts, so their checksums hold on every platform.
+	// The recorded plugins are scripts, so their checksums are the same on every platform.
 	platform := string(read(t, filepath.Join(recorded, "platform")))
 	lock := strings.ReplaceAll(string(read(t, filepath.Join(recorded, lockfile.Name))), platform, lockfile.Platform)
 	check(t, os.WriteFile(u.lock, []byte(lock), 0o600))

@@ -27,7 +27,7 @@ import (
 // queueWait is the length of the recorded delays and leases.
 const queueWait = time.Hour
 
-// queueRecord is what a release records beside the dump of its queue.
+// queueRecord is the JSON data that is saved with each release's dump of the PostgreSQL queue.
 type queueRecord struct {
 	Migrations []string   `json:"migrations"` // the result of migrationDigests
 	Received   []received `json:"received"`   // the deliveries that drainQueue returned
@@ -47,7 +47,7 @@ func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {
 		t.Run("the documented SQL works", func(t *testing.T) {
 			checkQueueSQL(t, restore(t, server, dump))
 		})
-		// Existing databases would never receive a change to a released migration.
+		// A released migration must not change, because existing databases would never run it again.
 		t.Run("released migrations are unchanged", func(t *testing.T) {
 			got := migrationDigests(t)
 			for i, digest := range want.Migrations {
@@ -59,7 +59,8 @@ func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {
 	})
 }
 
-// recordQueue stores a queue with a message in every state. [drainQueue] expects them in all releases.
+// recordQueue saves a dump of a queue with a message in every state. [drainQueue] expects the same messages
+// in every release's dump.
 func recordQueue(t *testing.T, server *postgres.Server, release string) {
 	url := server.Database(t)
 	q := openQueue(t, url)

@@ -223,8 +223,8 @@ func recordDump(t *testing.T, url, file string) {
 	write(t, file, nonPortable.ReplaceAll(script, nil))
 }
 
-// leaveWork runs the shop with failing handlers, and stops it with work of every kind in
-// its journal. It calls beforeShutdown while the shop still runs.
+// leaveWork runs the shop with failing handlers, and stops it once its journal holds every kind of
+// pending work. It calls beforeShutdown while the shop is still running.
 //
 // [shop.resume] expects this work in the journals of all releases. Record a new kind of
 // work in a journal of its own.
@@ -247,7 +247,7 @@ func (s *shop) leaveWork(beforeShutdown func()) {
 	s.deliver("invoices", sample("invoice \x00\xff")) // a local retry
 	_, err := s.reminders.Publish(t.Context(), []byte("reminder"), host.WithDelay(century))
 	check(t, err)
-	// A retry holds the key alice, and a dead letter holds bob.
+	// A retry blocks the key alice, and a dead letter blocks the key bob.
 	for _, key := range []string{"alice", "bob"} {
 		for n := 1; n <= 3; n++ {
 			s.deliver("accounts", sample(fmt.Sprint(key, " ", n)).With("partition-key", key))

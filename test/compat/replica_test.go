@@ -26,7 +26,7 @@ import (
 // releaseWithoutNames is the last release that cannot cancel a message by name.
 const releaseWithoutNames = "0885b0ed"
 
-// replicaFile is a replica of the shop that prints what it publishes.
+// replicaFile is the service file of a shop replica that prints the messages it publishes.
 const replicaFile = `
 journal: {postgres: %q, service: shop}
 endpoints:

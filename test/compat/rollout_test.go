@@ -37,8 +37,8 @@ var earlierReleases = []earlierRelease{
 	{name: "2fb84b73", queueSchema: 2},
 }
 
-// rolloutFile is a replica whose journal and queue share a database. Its small window leaves
-// messages for the other replica. Its retries wait until the test runs them.
+// rolloutFile is the service file of a replica whose journal and queue share a database. Its small prefetch
+// window leaves messages for the other replica. Its retries wait until the test runs them.
 const rolloutFile = `
 journal: {postgres: %[1]q, service: shop}
 endpoints:
@@ -122,7 +122,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	awaitRound(1)
 	runRetries(2, 2)
 
-	// Each replica takes over the other's retries: in a rollback, and when the rollout ends.
+	// Today's build stops, as in a rollback, and then the previous release stops. Each takes over the other's retries.
 	check(t, today.Process.Stop())
 	runRetries(3, 1)
 	check(t, today.Start())

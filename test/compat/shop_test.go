@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// century is the delay of stored retries and the retention of inbox marks, so that
-// neither runs out while a release's journal is tested.
+// century is the delay of stored retries and the retention of inbox marks. It is so long that the
+// recorded journals never expire.
 const century = 100 * 365 * 24 * time.Hour
 
 // sampleHeaders are the first headers of each message that the shop receives.

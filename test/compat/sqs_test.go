@@ -27,7 +27,7 @@ const snsTopic = "arn:aws:sns:us-east-1:123456789012:events.fifo"
 
 type object = map[string]any
 
-// sqsRecord is the request that a release sent to AWS for a sample, and the delivery that it decoded from it.
+// sqsRecord holds the AWS request that a release sent for a sample message, and the delivery decoded from it.
 type sqsRecord struct {
 	To       string   `json:"to"`
 	Sent     object   `json:"sent"`
@@ -102,7 +102,7 @@ func sendToSQS(t *testing.T, m pluginapi.Outgoing) object {
 	return waittest.Receive(t, queue)
 }
 
-// receiveFromSQS returns the delivery of a request's entry.
+// receiveFromSQS puts a publish request's entry in a fake queue, and returns the transport's delivery of it.
 func receiveFromSQS(t *testing.T, name string, entry object) received {
 	if name == snsTopic {
 		return received{}
@@ -163,7 +163,7 @@ func (q fakeSQS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				"MessageAttributes": entry["MessageAttributes"],
 				"Attributes":        object{"MessageGroupId": entry["MessageGroupId"]},
 			}}
-		default: // a long poll would delay the shutdown
+		default: // respond at once if the queue is empty, because a long poll would delay the shutdown
 		}
 	}
 	json.NewEncoder(w).Encode(response)

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// received is the recorded form of a delivery. Journals store its identity and its carry, so
-// those two must not change between releases.
+// received is the recorded form of a delivery. Journals store a delivery's identity and its plugin data
+// (carry), so those two must not change between releases.
 type received struct {
 	Payload     string    `json:"payload"`
 	Headers     []string  `json:"headers,omitempty"`

@@ -63,13 +63,13 @@ const readToken = "read-only-0123456"
 
 const markup = "<img src=x onerror=alert()>"
 
-// TestConsoleInABrowser runs browser.mjs against a real service, then checks what its clicks did.
+// TestConsoleInABrowser runs browser.mjs against a real service, then checks the effects of the script's clicks.
 func TestConsoleInABrowser(t *testing.T) {
 	dir := t.TempDir()
 	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
 	want := seed(t, filepath.Join(dir, "journal.db"))
-	// The scheduled messages were stored under another transport. Forget it, or the service would report a change.
+	// The scheduled messages were stored under another transport. Clear that record, or the service would report a change.
 	must(t, exec.Command(filepath.Join(dir, "longshore"), "queue", "forget", filepath.Join(dir, "journal.db"), "--endpoint", "in").Run())
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
@@ -176,8 +176,8 @@ func seedHeldKeys(t *testing.T, j *journal.Journal) (payloads []string) {
 	return payloads
 }
 
-// startService returns the console link and the log line of a message that has failed.
-// stop shuts the service down and returns its output.
+// startService starts the service, and returns its console link and the log line of a failed message.
+// The returned function shuts the service down and returns its output.
 func startService(ctx context.Context, t *testing.T, dir string) (link, logLine string, stop func() string) {
 	var out strings.Builder
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, "longshore"), "run", "service.yaml", "--admin", "127.0.0.1:0")

@@ -86,7 +86,7 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 	}
 }
 
-// checkNoPlaceIsMissing checks that the list places covers every message kind, state and table.
+// checkNoPlaceIsMissing checks that the variable places has an entry for every message kind, state and table.
 func (s *shop) checkNoPlaceIsMissing(names []string) {
 	var wanted []string
 	for _, dir := range []string{"../../internal/journal/stored", "../../host/journaltype"} {
@@ -119,7 +119,7 @@ func (s *shop) checkNoPlaceIsMissing(names []string) {
 	}
 }
 
-// tablesWith returns the tables that contain text if has is true, and the other tables if it is false.
+// tablesWith returns the tables that contain text. If the last argument is false, it returns those that do not.
 func (s *shop) tablesWith(text string, has bool) []string {
 	rows, _ := s.pool.Query(s.Context(), `SELECT tablename::text FROM pg_tables WHERE CASE WHEN schemaname LIKE 'longshore%' THEN
 		$2 = (query_to_xml(format('SELECT t::text FROM %I.%I t', schemaname, tablename), true, true, '')::text ~ $1) END`, fmt.Sprintf("%s|%[1]x", text), has)

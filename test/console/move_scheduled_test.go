@@ -64,7 +64,7 @@ func TestDelayedMessageStaysScheduledAfterAMove(t *testing.T) {
 	}
 }
 
-// awaitNext waits until the CLI and the console both find n messages of person, with text in each Next field.
+// awaitNext waits until the CLI and the console both find n messages for a person, each with text in its Next field.
 func (s *shop) awaitNext(person string, n int, text string) {
 	s.Helper()
 	for _, target := range []string{"URL", s.link} {

@@ -76,7 +76,7 @@ func (s *shop) awaitHandled(payloads ...string) {
 	}
 }
 
-// awaitRetry returns the journal's retry with a payload, once it is in a state.
+// awaitRetry waits until the retry with the given payload is in the given state, and returns it.
 func (s *shop) awaitRetry(payload string, state journal.State) (found journal.Entry) {
 	s.Helper()
 	waittest.Until(s.T, fmt.Sprint(payload, " is ", state), func() bool {
@@ -160,7 +160,7 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 	s.longshore(0, "queue forget URL --endpoint broker")
 }
 
-// A move receives a due retry as a delivery, instead of reading it from the queue's listing.
+// During a change of brokers, a due retry is read as a normal delivery, and not from the queue's listing.
 func TestMoveCarriesTheErrorOfARetryThatIsDue(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)

@@ -39,7 +39,7 @@ import (
 )
 
 // shop is a running service with PostgreSQL as its journal and its broker. Each payload is a person's
-// name, followed by the name of the place where the message should wait; see places.
+// name, followed by the place where the message should wait, as named in the variable places.
 type shop struct {
 	*testing.T
 	*servicetest.Service
@@ -125,8 +125,8 @@ func (s *shop) sql(statement string) {
 	must(s.T, err)
 }
 
-// longshore runs the CLI with the database's URL in place of URL, and checks its exit status and parts of
-// its output. It returns the standard output.
+// longshore runs the CLI, replacing the word URL in args with the database's URL. It checks the exit status
+// and the wanted strings, and returns the standard output.
 func (s *shop) longshore(status int, args string, want ...string) string {
 	s.Helper()
 	cmd := exec.Command(programtest.Path(s.T, "./cmd/longshore"), strings.Fields(strings.Replace(args, "URL", s.url, 1))...)
@@ -217,7 +217,7 @@ var places = []struct {
 	}},
 }
 
-// put creates a message for person in each entry of places whose name starts with prefix. It returns
+// put creates a message for a person in each waiting place whose name starts with prefix. It returns
 // those names once "longshore find" shows the messages.
 func (s *shop) put(person, prefix string) (names []string) {
 	for _, p := range places {

@@ -86,7 +86,7 @@ func TestGuaranteesHoldOnPostgresQueue(t *testing.T) {
 	}).testAloneAndInGroups(t, server)
 }
 
-// testWithGroups starts a broker and runs all tests on it.
+// testWithGroups starts a broker, and runs both the single-service and the consumer group tests on it.
 func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.T, address string) source) {
 	t.Parallel()
 	broker := daemon.Start(t, setup)

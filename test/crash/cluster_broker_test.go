@@ -9,8 +9,8 @@ import "github.com/longshore-go/longshore/host"
 // peerGroup is the test's own consumer group.
 const peerGroup = "peer"
 
-// clusterBroker holds the broker-specific parts of a cluster test. The functions that return one
-// also configure the replicas for that broker.
+// clusterBroker holds the broker-specific parts of a cluster test. Its constructors, such as
+// onPostgresQueue, also configure the replicas for that broker.
 type clusterBroker struct {
 	peerOptions object      // subscription options that deliver in publish order
 	peerRules   []host.Rule // handler rules that keep that order
@@ -43,7 +43,8 @@ func onPostgresQueue(c *cluster) clusterBroker {
 	c.config.OutboxKey = "books"
 	return clusterBroker{
 		peerOptions: object{"group": peerGroup},
-		// A crash can lose the response to a claim. Without KeepOrder, later messages would overtake the leased ones.
+		// A database crash can lose a fetch's response. Without KeepOrder, newer messages would then overtake
+		// the messages that the fetch leased.
 		peerRules:  []host.Rule{host.ByKey(), host.KeepOrder()},
 		withKey:    host.WithKey,
 		awaitEmpty: func(topic, group string) { check(c.t, c.poll(isEmpty, topic, group)) },

@@ -40,8 +40,8 @@ const (
 	// freeze suspends the host. Its plugin stays connected, so Pulsar does not reassign its keys or messages.
 	// Other replicas take over only its journal claims and locks, and its leases on the postgres transport.
 	freeze faultKind = "freeze"
-	// cutOff is a freeze that also kills the plugin, as if the broker had timed out. The keys and messages
-	// then move to other replicas, and the host resumes with messages that they have already handled.
+	// cutOff suspends the host and kills its plugin, as if the broker connection had timed out. Its keys and
+	// messages move to other replicas, so the host resumes with messages that have already been handled.
 	cutOff faultKind = "cut off"
 	// isolate stalls a running replica's database connections, so its statements arrive late.
 	isolate faultKind = "isolate"
@@ -203,7 +203,8 @@ func (c *cluster) restartDatabase(outage time.Duration) {
 	})
 }
 
-// recover ends each victim's fault once its work has been taken over, and waits until all replicas have a lease.
+// recover ends each fault once other replicas have taken over the victim's work. It then waits until all
+// replicas have a lease.
 func (c *cluster) recover(victims []*member) {
 	c.t.Helper()
 	for _, m := range victims {
@@ -231,7 +232,7 @@ func (c *cluster) recover(victims []*member) {
 
 type span struct{ from, to time.Time }
 
-// takeovers holds takeover times, each measured from the start of a replica's fault.
+// takeovers records how long other replicas took to take over, measured from the start of each fault.
 type takeovers struct {
 	claims  []span // until the victim's claims, locks and relay role are released
 	retries []span // until another replica runs the retry that the victim was handling

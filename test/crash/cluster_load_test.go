@@ -122,7 +122,7 @@ func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 	return err
 }
 
-// catchUp waits for all messages so far. Otherwise the next fault could unblock a stuck message and hide a bug.
+// catchUp waits for all messages sent so far. Otherwise the next fault could unblock a stuck message and hide a bug.
 func (c *cluster) catchUp() {
 	c.t.Helper()
 	var jobs, payments, next int
@@ -141,7 +141,7 @@ func (c *cluster) catchUp() {
 	}
 }
 
-// drain waits until the outbox, the broker and the journal are empty, in the order that a payment passes them.
+// drain waits until the outbox, the broker and the journal are empty. A payment passes through them in that order.
 func (c *cluster) drain() {
 	c.t.Helper()
 	const outboxIsEmpty = "SELECT NOT EXISTS (SELECT FROM longshore.outbox)"

@@ -40,14 +40,14 @@ const replicas = 3
 // clusters counts the clusters, to give each its own topic names on the shared broker.
 var clusters atomic.Int64
 
-// cluster drives the replicas of one service, their database, and a peer that watches their topics.
+// cluster controls the replicas of one service, their database, and a separate host that reads their topics.
 type cluster struct {
 	t        *testing.T
 	config   replica
 	broker   clusterBroker
 	server   *postgres.Server
 	pool     *pgxpool.Pool
-	journal  *pgjournal.Journal // the test's own handle, not used by a host
+	journal  *pgjournal.Journal // the test's own connection to the journal; no host uses it
 	sender   *host.Publisher[int]
 	events   *os.File // the write end of the pipe on which replicas report events
 	log      *os.File
@@ -61,11 +61,11 @@ type cluster struct {
 	jobs                 ledger
 	forced               int          // jobs below this ID are sent even if their key's backlog is full
 	payments             ledger       // the history of payments and their receipts
-	unbooked             map[int]bool // payments that are being sent or are committed, and need a receipt
+	unbooked             map[int]bool // the payments, in progress or committed, that have no receipt yet
 	receipts, rolledBack int
 	members              map[int]*member // by process ID
 	fault                fault           // the latest fault
-	trapped              *member         // the latest fault's victim
+	trapped              *member         // the replica that the latest fault affected
 }
 
 // member is a replica's process.
@@ -79,11 +79,11 @@ type member struct {
 	fault     fault
 	struck    time.Time
 	job       int  // the ID of the message being handled when the fault began
-	retrying  bool // job is a claimed retry, which no other replica has run yet
+	retrying  bool // that message is a claimed retry, which no other replica has run yet
 	takenOver bool
 }
 
-// newCluster returns once all replicas are ready.
+// newCluster starts the database, the broker and the replicas, and waits until all replicas are ready.
 func newCluster(t *testing.T, newBroker func(*cluster) clusterBroker) *cluster {
 	c := &cluster{t: t, server: postgres.New(t), members: map[int]*member{}, unbooked: map[int]bool{}}
 	atLeastOnce := map[core.Stage]core.Guarantee{core.StageInFlight: {MayDuplicate: true}}
@@ -274,7 +274,7 @@ func (c *cluster) await(what string, condition func() bool) {
 	}
 }
 
-// poll waits until a query returns true, through outages of the database.
+// poll waits until a query returns true. It keeps trying while the database is down.
 func (c *cluster) poll(query string, args ...any) error {
 	ctx, cancel := context.WithTimeout(c.ctx, waittest.Timeout)
 	defer cancel()

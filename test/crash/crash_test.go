@@ -36,7 +36,7 @@ var (
 // children maps an environment variable to the function that the test binary runs when that variable is set.
 var children = map[string]func(config string) error{serviceEnv: runService}
 
-// pulsar starts only in the integration tier.
+// pulsar is the shared Pulsar broker. Only integration tests start it.
 var pulsar pulsarbroker.Shared
 
 type object = map[string]any
@@ -52,7 +52,7 @@ type source struct {
 	sender      object // the settings of the endpoint that sends the load
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind
 	partitioned bool   // order is kept only among messages with the same partition-key
-	keepsOrder  bool   // one instance keeps key order through restarts, although Explain does not promise it
+	keepsOrder  bool   // a single instance keeps key order across restarts, even if Explain does not promise it
 	restart     func() // shuts the round's own broker down, and starts it again
 
 	// create, if set, creates a round's topic and returns its full name.

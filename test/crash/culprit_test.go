@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// culpritID is the message that kills the host. It is among the first, which the workers handle concurrently.
+// culpritID is the ID of the message that kills the host. It is low enough to be in the first concurrent batch.
 const culpritID = workers / 2
 
-// culprit makes one message kill the host.
+// culprit configures a handler that kills the host when it gets the message culpritID.
 type culprit struct {
 	// BusyWorkers delays the kill until all other workers are blocked in their handlers.
 	BusyWorkers bool

@@ -8,7 +8,7 @@
 // and for a stage that the message passes through.
 //
 // The rounds cover native requeues, copies, and local retries with and without a journal.
-// Each round records a history, which package history checks. Where Explain promises key order
+// Each round records its events, and package history checks them. Where Explain promises key order
 // through restarts, an old message may finish after a newer one only if the newer one runs again.
 // The same is checked for one instance on NATS, and on a classic queue of RabbitMQ.
 //

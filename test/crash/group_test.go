@@ -152,7 +152,7 @@ func (g *group) queueIsFull() bool {
 	return limit > 0 && len(g.messages)-g.finishedTotal >= limit/2
 }
 
-// awaitProgress waits until a message that is sent from now on has reached a handler.
+// awaitProgress waits until a message sent after this call has reached a handler.
 func (g *group) awaitProgress() {
 	g.t.Helper()
 	var next int

@@ -39,7 +39,7 @@ var (
 	journalPoints = []point{afterStore, beforeRemove, afterClaim, beforeStore, afterRemove}
 )
 
-// killer runs inside the service. It kills the victim process once at each of the service's Points.
+// killer runs inside the service, and kills the host or a plugin once for each entry of service.Points.
 type killer struct {
 	events   io.Writer
 	endpoint string // the endpoint whose plugin is killed, or empty to kill the host
@@ -92,7 +92,7 @@ func (k *killer) aim(pid int) {
 func (k *killer) reach(p point) {
 	odds := 100
 	if p >= beforeStore {
-		odds = 6 // journal calls are rarer, because each carries many messages
+		odds = 6 // kill more often at journal calls, which are rare because each handles a batch
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	minRounds = 8
 )
 
-// pairings lists combinations of retry mode and victim. Each round uses the next one.
+// pairings lists combinations of a retry mode and the process to kill. Each round uses the next combination.
 var pairings = []struct {
 	mode   mode
 	victim core.Party
@@ -46,7 +46,7 @@ var pairings = []struct {
 	{orderedInPlace, core.PartyTargetPlugin},
 }
 
-// testKills divides the kills into rounds under load, each with one mode and one victim.
+// testKills spreads the kills over several rounds under load. Each round has one retry mode and one process to kill.
 func (s *suite) testKills(t *testing.T) {
 	if s.kills < minRounds {
 		t.Fatalf("%d kills are too few: use at least %d for each transport", s.kills, minRounds)
@@ -65,8 +65,8 @@ func (s *suite) testKills(t *testing.T) {
 	}
 }
 
-// firstPoint returns the index of a round's first kill point. A short run has one kill per round, so
-// it varies the index by transport to cover the same points as a default run.
+// firstPoint returns the index of a round's first kill point. A short run has only one kill per round, so the
+// index varies by transport. Together, the transports then cover the same points as a default run.
 func (s *suite) firstPoint(round int) int {
 	if s.kills > minRounds {
 		return 0
@@ -103,9 +103,9 @@ func (r *round) killUnderLoad(kills, firstPoint int) {
 	r.finish()
 }
 
-// load sends messages as fast as the handler receives them, and one more window after recovery.
+// load sends messages as fast as the handler receives them. After the service recovers, it sends one last batch.
 func (r *round) load(recovered <-chan struct{}) {
-	probe := time.Tick(50 * time.Millisecond) // keep sending even if a kill has lost the whole window
+	probe := time.Tick(50 * time.Millisecond) // keep sending even if a kill has lost every message in flight
 	for r.ctx.Err() == nil {
 		select {
 		case <-probe:

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// shownViolations limits the output of a failed round.
+// shownViolations is the maximum number of violations that a failed round prints.
 const shownViolations = 10
 
 // began is the time from which history events are measured.
@@ -34,7 +34,7 @@ var messageEvents = map[string]history.Event{
 // message tracks the progress of one message.
 type message struct {
 	accepted      bool // the transport confirmed the publish
-	calm          bool // sent after the service recovered from the last kill
+	calm          bool // the message was sent after the service recovered from the last kill
 	released      bool // the handler has succeeded or given up
 	stored        int
 	handled, dead int
@@ -42,7 +42,7 @@ type message struct {
 
 func (m *message) finished() int { return m.handled + m.dead }
 
-// messageName is the name of an ID in a history.
+// messageName returns the name that a message has in the history, such as "#7".
 func messageName(id int) string { return "#" + strconv.Itoa(id) }
 
 func messageID(name string) int {
@@ -54,7 +54,7 @@ func messageID(name string) int {
 type ledger struct {
 	mode       mode
 	workload   workload
-	guarantees map[core.Stage]core.Guarantee // the guarantees for a crash of the round's victim
+	guarantees map[core.Stage]core.Guarantee // the delivery guarantees at each stage if the round's target process crashes
 	keepsOrder bool                          // Explain promises key order through restarts
 	inbox      bool
 
@@ -63,8 +63,8 @@ type ledger struct {
 	newest                     int       // the highest ID that has reached the handler
 	storedTotal, finishedTotal int       // the numbers of distinct messages stored and finished
 	kills                      int
-	victimPID                  int  // the process ID of the most recently started victim
-	up                         bool // the victim has started since the last kill
+	victimPID                  int  // the latest process ID of the host or plugin that the round kills
+	up                         bool // that process has restarted since the last kill
 	ready                      bool // the subscription has been open in the latest process
 }
 
@@ -85,7 +85,7 @@ func processName(pid int) string {
 	return strconv.Itoa(pid)
 }
 
-// published records the result of a publish.
+// published records whether the publish of a message was confirmed.
 func (l *ledger) published(id int, err error) {
 	l.messages[id].accepted = err == nil
 	e := history.Event{Kind: history.Published, Message: messageName(id), Text: "(" + l.workload.script(id).name + ")"}
@@ -196,7 +196,7 @@ func (l *ledger) audit(t *testing.T, sum *totals) {
 	}
 }
 
-// checkEndings fails the test if a message that should succeed was dead-lettered, or the reverse.
+// checkEndings checks that exactly the messages whose scripts call for it were dead-lettered.
 func (l *ledger) checkEndings(t *testing.T) {
 	t.Helper()
 	for id, m := range l.messages {
@@ -231,7 +231,7 @@ func (l *ledger) describe(id int) string {
 // totals counts the kills and messages of a run, to show how much it has tested.
 type totals struct {
 	kills, messages  int
-	safe             int // messages sent during the kills that must not be lost
+	safe             int // the number of messages that were sent during the kills and must not be lost
 	ordered          int // messages that were checked for key order
 	lost, duplicated int // includes losses and duplicates that the guarantees allow
 	violations       int

@@ -31,7 +31,7 @@ const (
 	lightLoad    = 250 * time.Millisecond
 	lightBacklog = 600
 
-	// longDelay usually outlasts a move.
+	// longDelay is a message delay that is usually longer than the whole change of brokers.
 	longDelay = 90 * time.Second
 
 	// moveTimeout is long because SQS's approximate counts take minutes to show that a queue is empty.
@@ -143,7 +143,7 @@ func startRabbitMQ(t *testing.T, r replica) (_ replica, awaitEmpty func()) {
 	_, err = channel.QueueDeclare(r.taskTopic(jobsTopic), true, false, false, false, amqp.Table{amqp.SingleActiveConsumerArg: true})
 	check(t, err)
 
-	// Like rabbitmqctl list_queues, this counts ready and unacked messages. Eval repeats it until it matches.
+	// This expression counts ready and unacked messages, as rabbitmqctl list_queues does. Eval retries until both are 0.
 	const bothEmpty = `[[{messages, 0}], [{messages, 0}]] = rabbit_amqqueue:info_all(<<"/">>, [messages]).`
 	return r, func() { rabbitmqbroker.Eval(t, broker, bothEmpty) }
 }
@@ -185,7 +185,7 @@ func (m *movingService) awaitDrain() {
 	m.move("status", "--wait", moveTimeout)
 }
 
-// beginWithBacklog begins a move while timers, retries and unread messages wait.
+// beginWithBacklog begins a change of brokers while scheduled messages, retries and unread messages are waiting.
 func (m *movingService) beginWithBacklog() {
 	// Six consecutive IDs give each topic both named and unnamed timers.
 	check(m.t, m.commit(6, func(id int) task { return task{ID: id, Due: time.Now().Add(longDelay)} }))
@@ -233,7 +233,8 @@ type moveProgress struct {
 	Blockers      []string
 }
 
-// isUnknownWith reports whether every subscription's state is "unknown", with exactly otherBlockers other blockers.
+// isUnknownWith reports whether every subscription's state is "unknown", and whether the move has the given
+// number of blockers besides those subscriptions.
 func (p moveProgress) isUnknownWith(otherBlockers int) bool {
 	for _, s := range p.Subscriptions {
 		if s.State != "unknown" {

@@ -28,12 +28,12 @@ const effectsSchema = "CREATE TABLE effects (number bigserial, id int, key text,
 // task is a message of the service that changes brokers.
 type task struct {
 	ID    int
-	Key   string        // empty unless its order is checked
-	Due   time.Time     // the due time, if the task is a timer
+	Key   string        // the ordering key; empty if the task's order is not checked
+	Due   time.Time     // the due time, if the task is a scheduled message
 	Retry time.Duration // if set, the first attempt fails and is retried after this delay
 }
 
-// taskTopic is like topic, but only jobs get the suffix, because payments need no FIFO queue on SQS.
+// taskTopic returns a topic's full name. Only jobs get the suffix, because payments need no FIFO queue on SQS.
 func (r replica) taskTopic(name string) string {
 	if name == paymentsTopic {
 		return r.Prefix + name
@@ -41,7 +41,7 @@ func (r replica) taskTopic(name string) string {
 	return r.topic(name)
 }
 
-// runMover runs until it is killed, or until SIGTERM.
+// runMover runs a replica of the service that changes brokers, until SIGTERM or a kill.
 func runMover(config string) error {
 	var r replica
 	if err := json.Unmarshal([]byte(config), &r); err != nil {
@@ -69,7 +69,7 @@ func runMover(config string) error {
 	return errors.Join(host.RunUntilSignal(ctx, h), j.Close(ctx))
 }
 
-// runTask is slow, so that most of a backlog is left when the replicas notice a move.
+// runTask is the handler. It is slow, so that most of the backlog is still unread when the replicas notice a move.
 func runTask(ctx context.Context, m *host.Message[task]) error {
 	const insert = "INSERT INTO effects (id, key, early) SELECT $1, $2, $3 FROM pg_sleep(0.01)"
 	t := m.Value

@@ -120,7 +120,7 @@ type movingService struct {
 	t         *testing.T
 	config    replica
 	pool      *pgxpool.Pool
-	journal   *pgjournal.Journal // the test's own handle, not used by a host
+	journal   *pgjournal.Journal // the test's own connection to the journal; no host uses it
 	replicas  []*daemon.Server
 	kills     int
 	unordered bool // the broker may give one key to several replicas

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 )
 
-// replicaEnv holds a replica as JSON. It makes the test binary run that replica.
+// replicaEnv names the environment variable that makes the test binary run a replica. Its value is the JSON config.
 const replicaEnv = "LONGSHORE_CRASH_REPLICA"
 
 func init() { children[replicaEnv] = runReplica }
@@ -51,7 +51,7 @@ const (
 // receipt is a row of the table bookings, and the message that is published with it.
 type receipt struct{ Number, Payment int }
 
-// name is the receipt's name in a history.
+// name returns the name that the receipt has in the history.
 func (r receipt) name() string {
 	return fmt.Sprintf("receipt %d for %s", r.Number, messageName(r.Payment))
 }
@@ -153,7 +153,7 @@ func (r *runningReplica) newHost() *host.Host {
 	return h
 }
 
-// book writes its row and publishes its receipt before any scripted failure, so there is work to roll back.
+// book handles a payment. It writes its row and publishes its receipt before failing, so there is work to roll back.
 func (r *runningReplica) book(ctx context.Context, m *host.Message[int]) error {
 	booked := receipt{Payment: m.Value}
 	if err := pgjournal.InboxTx(ctx).QueryRow(ctx, bookPayment, m.Value).Scan(&booked.Number); err != nil {
@@ -187,8 +187,8 @@ func (r *runningReplica) ClaimLocal(ctx context.Context, c localretry.Claim) ([]
 	return entries, err
 }
 
-// reach triggers trap t if ok is true and t is armed. It signals this process, and blocks the
-// caller until SIGCONT. With signal 0, the test injects the fault instead.
+// reach fires the trap t if ok is true and the test has armed it. It sends this process the trap's signal,
+// and blocks until SIGCONT. If the signal is 0, the test process injects the fault instead.
 func (r *runningReplica) reach(ok bool, t trap, id int) {
 	if !ok || r.isVictim() {
 		return
@@ -208,7 +208,7 @@ func (r *runningReplica) reach(ok bool, t trap, id int) {
 	}
 }
 
-// victimFile names a file that exists while a replica has a fault, and prevents a second fault.
+// victimFile returns the path of a file that exists while a replica has a fault. The file prevents a second fault.
 func victimFile(dir string, pid int) string { return filepath.Join(dir, fmt.Sprint("victim-", pid)) }
 
 func (r *runningReplica) isVictim() bool {

@@ -22,7 +22,7 @@ func (g *group) restartGracefully() {
 	g.service.Source.restart()
 }
 
-// restartWithout restarts the broker while it has messages for an instance that is down.
+// restartWithout restarts the broker while the given instance is down and has messages waiting.
 func (g *group) restartWithout(in *instance) {
 	g.t.Helper()
 	g.leave(in, syscall.SIGINT)

@@ -62,7 +62,7 @@ func (r *round) close() {
 	r.tasks.Wait()
 }
 
-// explain asks Host.Explain which guarantees apply when the round's victim crashes.
+// explain asks Host.Explain which guarantees apply when the process that this round kills crashes.
 func (r *round) explain() {
 	j, err := journal.Open(r.service.journalPath())
 	check(r.t, err)
@@ -84,7 +84,7 @@ func (r *round) explain() {
 	r.copies = tables[0].Copies != "" && !r.mode.Local
 }
 
-// launch calls run in the background, to run the service.
+// launch starts the service in the background by calling the given function.
 func (r *round) launch(run func(service) error) {
 	s := r.service
 	r.locked(func() { r.ready, r.exited = false, false })
@@ -182,7 +182,7 @@ func (r *round) await(what string, condition func() bool) {
 	for before, after := -1, 0; !ok && err == nil && after > before; {
 		before = after
 		waittest.Within(waittest.Timeout, func() bool {
-			err = context.Cause(r.ctx) // checked first, so that the condition sees the final state
+			err = context.Cause(r.ctx) // read this before the condition, so that the condition sees the final state
 			r.locked(func() {
 				ok = condition()
 				if r.exited {

@@ -37,7 +37,7 @@ func (s *suite) testScenarios(t *testing.T) {
 	}
 }
 
-// testBurst makes all retries due during an outage, and kills the host halfway through them.
+// testBurst makes many retries due while the service is down, and kills the host when half of them have run.
 func testBurst(r *round) {
 	n := *burstSize + 2*r.service.Source.queueLimit
 	r.postpone(n)
@@ -84,7 +84,7 @@ func testCrashingRetry(r *round) {
 	r.crashAlone()
 }
 
-// testPrefetched crashes once, while most messages wait for a worker.
+// testPrefetched crashes the host once, while most messages are prefetched and waiting for a worker.
 func testPrefetched(r *round) {
 	r.crashWithBusyWorkers()
 	r.service.Culprit = nil
@@ -142,8 +142,8 @@ func (r *round) crashWithBusyWorkers() {
 	r.awaitCrash(1)
 }
 
-// crashAlone restarts the service after its first crash. The message culpritID must crash it three more
-// times, and then be the only dead letter.
+// crashAlone restarts the service after its first crash. The message with culpritID must crash it three
+// more times, and then be the only dead letter.
 func (r *round) crashAlone() {
 	r.service.Culprit = &culprit{}
 	for i := range 3 {
@@ -155,7 +155,7 @@ func (r *round) crashAlone() {
 	r.wantDead(culpritID)
 }
 
-// awaitCrash waits until the culprit has killed the host n times.
+// awaitCrash waits until the message with culpritID has killed the host n times.
 func (r *round) awaitCrash(n int) {
 	r.t.Helper()
 	r.await(fmt.Sprint("crash ", n), func() bool { return r.exited && r.kills == n || r.messages[culpritID].finished() > 0 })

@@ -22,13 +22,13 @@ import (
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// serviceEnv holds a service as JSON. It makes the test binary run that service.
+// serviceEnv names the environment variable that makes the test binary run a service. Its value is the JSON config.
 const serviceEnv = "LONGSHORE_CRASH_SERVICE"
 
 // The service reports each event as a line "EVENT VALUE" on file descriptor 3.
 const (
 	eventReady   = "ready"
-	eventUp      = "up"      // the victim has started
+	eventUp      = "up"      // the process that the test will kill has started
 	eventKill    = "kill"    // the value is the kill point
 	eventStarted = "started" // for this event and the following ones, the value is a message ID
 	eventFailed  = "failed"
@@ -184,7 +184,7 @@ func runService(config string) error {
 		}
 		k.report(eventReady, 0)
 		<-term
-		// This outlasts the round's own timeout, so a journal that never empties fails the test.
+		// Wait longer than the test does, so that a journal that never empties fails the test.
 		waittest.Within(2*waittest.Timeout, func() bool {
 			health := h.Health()
 			return health.Waiting+health.Parked == 0 && counters(h).InWork == 0

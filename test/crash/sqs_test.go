@@ -39,13 +39,13 @@ func TestGuaranteesHoldOnSQS(t *testing.T) {
 	s.testAlone(t)
 	// moto is slow, so a short run skips the group tests. TestReplicasTakeOverOnSQS still covers takeovers.
 	if *faultRounds > 0 {
-		s.testGroup(t, groupPlan{name: "group", size: 3, faults: memberFaults}, nil) // a restart would empty moto
+		s.testGroup(t, groupPlan{name: "group", size: 3, faults: memberFaults}, nil) // no broker restarts, because moto would lose its messages
 	}
 }
 
 func TestReplicasTakeOverOnSQS(t *testing.T) { testReplicas(t, onSQS) }
 
-// onSQS uses FIFO queues. An SNS topic copies the payments to the service and to the peer.
+// onSQS configures a cluster for SQS FIFO queues. An SNS topic copies the payments to the service and to the test.
 func onSQS(c *cluster) clusterBroker {
 	url := daemon.Start(c.t, moto.Setup).URL
 	c.config.Plugin, c.config.Settings = sqsPlugin(c.t), moto.Settings(url)

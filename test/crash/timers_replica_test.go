@@ -22,16 +22,16 @@ import (
 	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
-// cancellerEnv holds a replica as JSON. It makes the test binary run a canceller.
+// cancellerEnv names the environment variable that makes the test binary run a canceller. Its value is the JSON config.
 const cancellerEnv = "LONGSHORE_CRASH_CANCELLER"
 
 func init() { children[cancellerEnv] = runCanceller }
 
-// answersSchema has a row for each cancel's result. A kill can lose the result of a cancel outside a
-// transaction, so such a cancel first inserts a row with NULL.
+// answersSchema creates a table with one row for each cancel's result. A kill can lose the result of a cancel
+// that runs outside a transaction, so such a cancel first inserts a row with NULL.
 const answersSchema = "CREATE TABLE answers (timer int NOT NULL, cancelled boolean); CREATE INDEX ON answers (timer)"
 
-// cancellerReady is what a canceller prints once it runs.
+// cancellerReady is the line that a canceller prints when it has started.
 const cancellerReady = "the canceller is ready"
 
 // canceller is a replica that receives the first timer of a series, and cancels the whole series.
@@ -100,7 +100,8 @@ func cancelInHandler(ctx context.Context, m *host.Message[timer]) error {
 	})
 }
 
-// cancelSeries cancels each timer at its due time, except the last, which it cancels at once. It stores the results.
+// cancelSeries cancels each timer at its due time, except the last, which it cancels at once.
+// It stores the results in the table answers.
 func cancelSeries(ctx context.Context, db execer, first timer, cancel func(timer) (bool, error)) error {
 	for _, t := range first.series() {
 		if !t.isDistant() && !backoff.Sleep(ctx, time.Until(t.Due)) {

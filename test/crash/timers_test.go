@@ -34,13 +34,13 @@ var timerCount = flag.Int("timers", 1000, "named messages that two replicas try 
 const (
 	seriesLength = 20
 	timerGap     = 20 * time.Millisecond // the time between two timers of a series
-	// openSeries limits the unfinished series, so that cancels are on time on a slow machine too.
+	// openSeries is the maximum number of unfinished series of timers. It keeps cancels on time on a slow machine.
 	openSeries = 16
 	// A replica is killed after each tenth of the timers, up to timerKills times. The takeovers
 	// then happen while there is still load.
 	timerKills = 6
 
-	// plainTopic receives all timers but the first of each series. No replica subscribes to it.
+	// plainTopic receives every timer except the first of each series. No replica subscribes to it.
 	plainTopic = "timers.plain"
 	// lastMessage is the ID that marks the end of the broker's stream.
 	lastMessage = -1
@@ -59,9 +59,9 @@ var cancelFuncs = []cancelFunc{alone, inTransaction, inHandler}
 
 func (w cancelFunc) topic() string { return "timers." + string(w) }
 
-// A timer is a named scheduled message. In a series, the first timer's arrival starts the cancels, so its
-// own cancel is always too late. The last timer is distant: it is due after the test, so its cancel
-// always succeeds. The timers in between race with their cancels.
+// A timer is a named scheduled message. When the first timer of a series arrives, its handler cancels the whole
+// series. That is always too late for the first timer, and always in time for the last, which is due after the
+// test. The timers in between race with their cancels.
 type timer struct {
 	ID  int
 	Due time.Time
@@ -81,11 +81,11 @@ func (t timer) series() []timer {
 	return series
 }
 
-// timerRace schedules timers for two cancellers, and watches their broker.
+// timerRace schedules timers, runs two replicas that cancel them, and records which timers reach the broker.
 type timerRace struct {
 	t        *testing.T
 	pool     *pgxpool.Pool
-	journal  *pgjournal.Journal // the test's own handle, not used by a host
+	journal  *pgjournal.Journal // the test's own connection to the journal; no host uses it
 	replicas [2]*daemon.Server
 	sender   *host.Publisher[timer]
 	timers   []timer // by ID
@@ -179,7 +179,7 @@ func (r *timerRace) schedule(n int) {
 	}
 }
 
-// finishedSeries counts the series, starting at the ID from, whose last timer has a cancel result.
+// finishedSeries counts the series whose last timer has a cancel result. It ignores timers below the given ID.
 func (r *timerRace) finishedSeries(from int) int {
 	return r.count("SELECT count(DISTINCT timer) FROM answers WHERE timer >= $1 AND (timer + 1) % $2 = 0 AND cancelled IS NOT NULL", from, seriesLength)
 }

@@ -27,7 +27,7 @@ var (
 	errScripted = errors.New("scripted failure")
 	errNow      = host.Retry(errScripted)
 	errLater    = host.RetryAfter(20*time.Millisecond, errScripted)
-	errPostpone = host.RetryAfter(time.Hour, errScripted) // the retry waits until round.runNow
+	errPostpone = host.RetryAfter(time.Hour, errScripted) // the retry is not due until the test calls round.runNow
 	errDead     = host.DeadLetter(errScripted)
 
 	retryStages = []core.Stage{core.StageRetryWaiting, core.StageRetrySent}

@@ -38,6 +38,6 @@ func TestDebeziumGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	url := postgres.New(t, "fsync=off").URL("postgres")
-	// The time zone exposes a timestamp that is stored as local time.
+	// Run outside UTC, so that the test catches a timestamp that is wrongly stored as local time.
 	run(t, dir, "TZ=EST5EDT DATABASE_URL='"+url+"' go test -vet=off -timeout=2m", "PASS")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// transportProgram runs the register function of the page that $PAGE names.
+// transportProgram is a program that calls the register function from the manual page named in $PAGE.
 const transportProgram = `package main
 
 import (
@@ -31,7 +31,7 @@ func main() {
 }
 `
 
-// transportFile wraps a page's Go block. Its arguments are the block, the page and the function's name.
+// transportFile is a format string that wraps a page's Go block. It takes the block, the page and a function name.
 const transportFile = `package main
 
 import (

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// envChild holds the configuration of a child, which is this test binary run as a host.
+// envChild names the environment variable that makes this test binary run as a host. Its value is a childConfig.
 const envChild = "LONGSHORE_CASES_CHILD"
 
 // scriptHeader tells the child's handler what to do with a message: a step for
@@ -30,7 +30,7 @@ type childConfig struct {
 	Endpoints     []childEndpoint
 	Subscriptions []childSubscription
 	Publish       *childPublish
-	Crashes       int // plugin crashes per minute that stop the host; 0 uses the default
+	Crashes       int // the number of plugin crashes per minute that stops the host; 0 uses the default
 }
 
 type childEndpoint struct {
@@ -49,7 +49,7 @@ type childSubscription struct {
 	IgnoresScript bool   // report and ack every message, ignoring its script
 	HangsAt       uint64 // the attempt whose handler never returns; 0 = none
 	Options       any
-	Checked       bool // payloads come from checkedPayload; report their names and ack them
+	Checked       bool // the handler verifies payloads made by checkedPayload, reports their names and acks them
 	Workers       int  // 0 = the default
 	ByKey         bool
 	Takes         time.Duration // duration of each scripted handler run

@@ -37,8 +37,8 @@ type workload struct {
 	fed       int           // messages published so far
 }
 
-// newWorkload returns a service that reads "orders" from a source with caps, with up to
-// three attempts per message.
+// newWorkload returns a service that reads "orders" from a source with the given capabilities. Each
+// message gets up to three attempts.
 func newWorkload(t *testing.T, caps core.Capabilities) *workload {
 	t.Helper()
 	w := &workload{b: newMemoryBroker(t), caps: caps}
@@ -93,7 +93,7 @@ func accountedFor(c host.Counters) uint64 {
 	return c.Acked + c.Retried + c.Dropped + c.DeadLettered + c.Parked + c.Released + c.Stale + c.InWork
 }
 
-// isMonotonic reports whether no counter has decreased. It ignores gauges.
+// isMonotonic reports whether every counter is at least its earlier value. It ignores gauges.
 func isMonotonic(now, former host.Counters) bool {
 	return now.Received >= former.Received && now.Acked >= former.Acked && now.Retried >= former.Retried &&
 		now.Dropped >= former.Dropped && now.DeadLettered >= former.DeadLettered && now.Parked >= former.Parked &&
@@ -101,8 +101,8 @@ func isMonotonic(now, former host.Counters) bool {
 		now.Failed >= former.Failed && now.Reports >= former.Reports
 }
 
-// sample checks the counters repeatedly until over is closed. It also compares each
-// sample with the handler runs just before and after it.
+// sample checks the counters repeatedly until the channel is closed. It also compares each sample with
+// the number of handler runs just before and after it.
 func (w *workload) sample(over <-chan struct{}) {
 	var former host.Counters
 	n := 0
@@ -129,7 +129,7 @@ func (w *workload) sample(over <-chan struct{}) {
 			w.t.Errorf("after %d handler runs, got fewer received messages: %+v", before, c)
 		case inside && still && before == after && c.InWork == 0:
 			w.t.Errorf("a handler is running, but no message is in flight: %+v", c)
-		case w.caps.Counts == core.CountNone && settled > after: // with native counts, a message over the attempt limit is settled without a run
+		case w.caps.Counts == core.CountNone && settled > after: // if the broker counts attempts, a message can be settled without a run
 			w.t.Errorf("after %d handler runs, got more settled messages: %+v", after, c)
 		}
 		if w.t.Failed() {
@@ -152,7 +152,7 @@ func TestCountersMatchOutcomes(t *testing.T) {
 			const retries, deadLetters = n * 4 / 10, n / 5
 			want := host.Counters{Received: n + retries, Acked: n * 7 / 10, Retried: retries, Dropped: n / 10, DeadLettered: deadLetters}
 			got := w.counters()
-			got.Failed = 0 // a source without acks fails every verdict
+			got.Failed = 0 // ignore Failed, because every ack fails on a source that does not support acks
 			if got != want {
 				t.Errorf("counted %+v, want %+v", got, want)
 			}
@@ -233,8 +233,8 @@ func (w *workload) reconnect() {
 	}
 }
 
-// restartPlugin kills the plugin. It delays the next one until it has checked the
-// reported health, and then waits for it.
+// restartPlugin kills the plugin, and delays its replacement while it checks the reported health.
+// It then waits for the new plugin.
 func (w *workload) restartPlugin() {
 	w.t.Helper()
 	c, former := w.b.client("mem"), w.endpoint()

@@ -59,7 +59,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			stored = append(stored, e.Payload)
 		}
 		waittest.Until(t, "the plugin's pid is logged", func() bool { return writer.plugins()["file"] > 0 })
-		// Suspend the host, so that it cannot restart the plugin before it is killed too.
+		// Suspend the host first, so that it cannot restart the plugin between the two kills.
 		pid := writer.plugins()["file"]
 		writer.signal(syscall.SIGSTOP)
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -122,8 +122,8 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	live.terminate()
 }
 
-// ensureTornTail reports whether a file ends with a partial record. If it does not and
-// must is set, it appends part of the last record, as a killed writer would.
+// ensureTornTail reports whether a file ends with a partial record. If there is none and the last
+// argument is true, it appends part of a record, as a killed writer would.
 func ensureTornTail(t *testing.T, path string, must bool) bool {
 	t.Helper()
 	text := filetest.Read(t, path)

@@ -61,9 +61,8 @@ func (g *gate) wrap(path string) string {
 	return script
 }
 
-// writeScript writes an executable shell script. It blocks forks meanwhile. A forked
-// child would hold the file open for writing until its exec, so running the script
-// would fail with ETXTBSY.
+// writeScript writes an executable shell script, and blocks forks while it does so. Otherwise a forked
+// child could keep the file open for writing, and running the script would fail with ETXTBSY.
 func writeScript(t *testing.T, path, text string) {
 	t.Helper()
 	syscall.ForkLock.RLock()

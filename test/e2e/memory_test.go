@@ -48,13 +48,13 @@ func (b *memoryBroker) must(err error) {
 	}
 }
 
-// wait waits until done accepts the broker's state.
+// wait waits until the given function returns true for the broker's state.
 func (b *memoryBroker) wait(what string, done func(v memory.View) bool) {
 	b.t.Helper()
 	b.must(b.Wait(b.ctx, what, done))
 }
 
-// retryToSelf returns the RetryTo rule that a source without an address needs for copies.
+// retryToSelf returns a RetryTo rule for the source's own queue, if the source has no address for retry copies.
 func retryToSelf(e *host.Endpoint, name string, c core.Capabilities) []host.Rule {
 	if c.Address == "" && c.Counts == core.CountNone {
 		return []host.Rule{host.RetryTo(e.To(name))}

@@ -20,24 +20,24 @@ import (
 )
 
 // tryHeader numbers the publishes of one message, from 1. The feeder publishes again if it gets no
-// ack, and the storm counts each publish as a separate message.
+// ack, and the test counts each publish as a separate message.
 const tryHeader = "x-try"
 
 // feeder publishes with an independent client. It retries until the broker has every
 // message, even across restarts.
 type feeder struct {
-	ids         chan int64 // the numbers of the messages to publish
+	ids         chan int64 // the IDs of the messages to publish
 	allowed     int64
 	cm          *autopaho.ConnectionManager
-	republished atomic.Int64 // publishes beyond the first of a message
+	republished atomic.Int64 // counts the publishes that repeated an earlier one
 	done        sync.WaitGroup
 }
 
 // feeders is the number of concurrent publishes.
 const feeders = 64
 
-// newFeeder returns a feeder of up to n messages to the topic "t". Their payloads are
-// their numbers.
+// newFeeder returns a feeder that publishes up to n messages to the topic "t". Each payload is
+// the message's number.
 func newFeeder(t *testing.T, server string, qos byte, n int) *feeder {
 	t.Helper()
 	u, err := url.Parse(server)

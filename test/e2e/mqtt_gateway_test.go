@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// overflow is more than a default Mosquitto keeps for a subscriber: 1,000 in flight and 1,000 queued.
+// overflow is a message count above what a default Mosquitto keeps for a subscriber: 1,000 in flight and 1,000 queued.
 const overflow = 2200
 
 func TestGatewayForwardsEverythingThroughCutsASlowLinkAndAKill(t *testing.T) {
@@ -27,7 +27,7 @@ func TestGatewayForwardsEverythingThroughCutsASlowLinkAndAKill(t *testing.T) {
 
 	t.Log("kill the gateway while it is offline")
 	s.localLink.Await(proxy.ToServer, proxy.Puback, s.sent)
-	s.localLink.Stall(proxy.ToServer) // so that the journal has messages that the broker will send again
+	s.localLink.Stall(proxy.ToServer) // block the acks, so that the broker will resend messages that are already in the journal
 	s.ledger.allowRepeats(s.sent, s.sent+sensors)
 	s.send(sensors)
 	s.awaitStored(s.sent)
@@ -65,7 +65,7 @@ func TestGatewayForwardsEverythingThroughCutsASlowLinkAndAKill(t *testing.T) {
 
 func TestGatewayUsesNoAttemptsOnAFlappingLink(t *testing.T) {
 	t.Parallel()
-	const flaps = 6 // enough disconnects that the plugin could wrongly blame a message for them
+	const flaps = 6 // after this many disconnects, the plugin could wrongly conclude that a message causes them
 	s := newSite(t)
 	s.edit("max_attempts: 10", "max_attempts: 1")
 	s.startGateway()

@@ -25,13 +25,13 @@ import (
 )
 
 const (
-	// sensors is the number of a site's topics. Messages are numbered from 0, and cycle through the topics.
+	// sensors is the number of sensor topics. Messages are numbered from 0, and cycle through these topics.
 	sensors = 50
 	// sendInterval is long enough that the gateway can stall for eight seconds before Mosquitto drops a message.
 	sendInterval = 4 * time.Millisecond
 
 	statusTopic = "site1/status"
-	// markerTopic carries marker messages. Once a marker arrives, the ledger has seen all earlier messages.
+	// markerTopic carries marker messages. When a marker arrives, all earlier messages have been recorded.
 	markerTopic = "site1/marker"
 )
 
@@ -108,7 +108,7 @@ func (s *site) send(n int) {
 	}
 }
 
-// cutAfter cuts the uplink when n more messages have crossed it, before the last one is confirmed.
+// cutAfter cuts the uplink after n more messages have been sent over it, before the last one is confirmed.
 func (s *site) cutAfter(n int) { s.uplink.CutAt(proxy.ToClient, proxy.Puback, n, proxy.Before) }
 
 // awaitStored waits until the journal holds exactly n waiting messages.
@@ -194,7 +194,7 @@ func (l *siteLedger) record(topic string, payload []byte) {
 	case topic != statusTopic:
 		l.recordMessage(topic, string(payload))
 	case string(payload) == "offline":
-		// The will message marks a lost connection. Its last bulk.Window messages may be unconfirmed, and so resent.
+		// The will message shows that the gateway lost its connection. The last bulk.Window messages may be resent.
 		for _, message := range l.connection[max(len(l.connection)-bulk.Window, 0):] {
 			l.mayRepeat[message]++
 		}
@@ -219,7 +219,7 @@ func (l *siteLedger) recordMessage(topic, payload string) {
 	l.values[message%sensors] = message
 }
 
-// allowRepeats allows one more duplicate of each message in [first, end).
+// allowRepeats allows one more duplicate of each message whose number is in the range [first, end).
 func (l *siteLedger) allowRepeats(first, end int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

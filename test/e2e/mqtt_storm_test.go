@@ -55,18 +55,18 @@ type mqttStorm struct {
 	paced      bool                  // finish pending messages before the next disruption
 
 	feeder      *feeder
-	progress    chan struct{} // signalled when handled grows
+	progress    chan struct{} // signalled each time a message is handled
 	handled     atomic.Int64  // messages whose handler has acked
 	disruptions atomic.Int64  // disruptions so far
-	marks       atomic.Int64  // marker messages handled; see drain
+	marks       atomic.Int64  // the number of marker messages handled; see the method drain
 	mu          sync.Mutex
 	runs        map[mqttRun]int
 	duplicates  []int // duplicate runs, indexed by the number of disruptions before them
-	unflagged   int   // duplicate first attempts without the redelivered flag
+	unflagged   int   // the number of duplicate first attempts that lacked the redelivered flag
 	acked       []bool
 }
 
-// mqttRun identifies a handler run. Without disruptions, each occurs once.
+// mqttRun identifies a handler run. A run occurs more than once only after a disruption.
 type mqttRun struct {
 	message, try int
 	attempt      uint64
@@ -94,8 +94,8 @@ func newMQTTStorm(t *testing.T, w mqttStormSize, qos, out int) *mqttStorm {
 	return x
 }
 
-// serve starts the service. Its handler fails the first fails attempts of each message,
-// then forwards it if configured, and acks it.
+// serve starts the service. Its handler fails each message the given number of times. It then
+// forwards the message, if forwarding is configured, and acks it.
 func (x *mqttStorm) serve(fails uint64, rules ...host.Rule) {
 	x.t.Helper()
 	x.s = newService(x.t, host.WithRestartBackoff(20*time.Millisecond, 100*time.Millisecond), host.WithBreaker(1000, time.Minute))
@@ -197,7 +197,7 @@ type cutTarget struct {
 	kind      int
 }
 
-// cutTargets returns the packets that recur at this storm's QoS levels.
+// cutTargets returns the packet types that are sent repeatedly at the configured QoS levels.
 func (x *mqttStorm) cutTargets() []cutTarget {
 	all := []cutTarget{{proxy.ToClient, proxy.Publish}}
 	switch x.qos {
@@ -242,7 +242,7 @@ func (x *mqttStorm) killPlugin() {
 	x.s.killPlugin("in")
 }
 
-// disrupt calls how, publishes the given number of further messages, and waits for the reconnect.
+// disrupt injects a fault, publishes the given number of further messages, and waits for the reconnect.
 func (x *mqttStorm) disrupt(how func(), more int64) {
 	x.t.Helper()
 	x.disruptions.Add(1)
@@ -267,8 +267,7 @@ func (x *mqttStorm) drain() {
 	}
 }
 
-// expectSettled stops the service, and checks that the next one receives no old
-// messages.
+// expectSettled stops the service, and checks that a new service receives no old messages.
 func (x *mqttStorm) expectSettled() {
 	x.t.Helper()
 	x.drain()
@@ -284,8 +283,8 @@ func (x *mqttStorm) expectSettled() {
 	next.shutdown()
 }
 
-// checkDuplicates checks that no disruption caused more than most duplicate runs, and
-// logs the totals.
+// checkDuplicates checks that no single disruption caused more than the given number of duplicate runs.
+// It also logs the totals.
 func (x *mqttStorm) checkDuplicates(most int) {
 	x.t.Helper()
 	x.mu.Lock()
@@ -316,8 +315,8 @@ func (x *mqttStorm) checkForwarded() (duplicates int) {
 		}
 		came[i]++
 	}
-	// The feeder publishes a message again if the broker is slow to confirm it. Each
-	// such publish is a new message to the service, and is rightly forwarded.
+	// The feeder publishes a message again if the broker is slow to confirm it. The service sees each
+	// publish as a new message, so forwarding it again is not a duplicate.
 	published := make([]int, len(came))
 	x.mu.Lock()
 	for r := range x.runs {

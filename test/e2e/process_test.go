@@ -145,7 +145,7 @@ func asMap(t *testing.T, set settings.Settings) map[string]any {
 	return m
 }
 
-// next waits for the next event of a kind and drops those before it.
+// next waits for the next event of the given kind, and discards events of other kinds.
 func (p *process) next(kind string) event {
 	p.t.Helper()
 	for {

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// inFlight is the number of unconfirmed publishes that a child allows.
+// inFlight is the maximum number of unconfirmed publishes in a child process.
 const inFlight = 16
 
 // childPublish configures the messages that a child publishes once it is ready. It
@@ -26,7 +26,7 @@ type childPublish struct {
 	Routed   bool // repeat the first publish until it reaches a subscriber
 }
 
-// prepare creates the publisher, which must happen before the host runs.
+// prepare creates the publisher, and returns the function that publishes. Call it before the host runs.
 func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint) func(context.Context, *eventWriter) {
 	if p == nil {
 		return func(context.Context, *eventWriter) {}
@@ -80,7 +80,7 @@ func checkedPayload(name string, size int) []byte {
 	return out[:size]
 }
 
-// payloadName returns the name of a checkedPayload, or a description if it is corrupt.
+// payloadName returns the name in a payload made by checkedPayload. If the payload is corrupt, it describes the damage.
 func payloadName(payload []byte) string {
 	name, _, ok := bytes.Cut(payload, []byte("\n"))
 	if !ok || !bytes.Equal(payload, checkedPayload(string(name), len(payload))) {

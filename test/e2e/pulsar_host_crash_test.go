@@ -20,7 +20,7 @@ func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	const (
 		good        = 20
-		least, most = 3, 100 // bounds on the number of host starts; the good messages need a few
+		least, most = 3, 100 // bounds on the number of host starts that it takes to handle the good messages
 	)
 	b := pulsarShared.Broker(t)
 	peer := newPulsarPeer(t, b)

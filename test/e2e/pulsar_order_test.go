@@ -43,7 +43,7 @@ func TestOrderOverPulsar(t *testing.T) {
 					case name == "a2" && seen[name] == 1:
 						waittest.Within(waittest.Timeout, func() bool { return received(s) >= 6 })
 						return host.Retry(nil)
-					case name == "b2": // occupies the worker until the retry has arrived
+					case name == "b2": // b2 keeps the worker busy until the retry of a2 has arrived
 						waittest.Within(waittest.Timeout, func() bool { return received(s) > 6 })
 					}
 					return nil

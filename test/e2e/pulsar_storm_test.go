@@ -58,18 +58,18 @@ type pulsarStorm struct {
 	hosts  []*process
 	script func(i int) string // returns the handler's steps for message i; see scriptHeader
 
-	finished    atomic.Int64 // messages that were acked, or have had their last attempt
+	finished    atomic.Int64 // the number of messages that were acked or have used their last attempt
 	disruptions atomic.Int64 // disruptions so far
 	readers     sync.WaitGroup
 	mu          sync.Mutex
 	runs        map[pulsarRun]int
 	done        []bool
 	duplicates  []int // duplicate runs, indexed by the number of disruptions before them
-	overLimit   int   // runs beyond the attempt limit
-	memoryMiB   []int // samples of pluginMemory
+	overLimit   int   // the number of handler runs beyond the attempt limit
+	memoryMiB   []int // samples of the first plugin's resident memory
 }
 
-// pulsarRun identifies a handler run. Without disruptions, each occurs once.
+// pulsarRun identifies a handler run. A run occurs more than once only after a disruption.
 type pulsarRun struct {
 	message int
 	attempt uint64
@@ -81,7 +81,7 @@ func newPulsarStorm(t *testing.T, w pulsarStormSize, kind string, script func(i 
 	if *soak {
 		seed = rand.Uint64()
 	}
-	t.Cleanup(func() { // the next test run uses the same topic names
+	t.Cleanup(func() { // clean up, because the next test run uses the same topic names
 		b.Delete(stormTopic)
 		b.Delete(stormDead)
 	})
@@ -234,8 +234,7 @@ func (x *pulsarStorm) crashBroker() {
 	x.b.Start()
 }
 
-// killPlugin kills a random plugin. It spares the first host's, whose memory is
-// measured.
+// killPlugin kills a random plugin. It spares the first host's plugin, whose memory use is being measured.
 func (x *pulsarStorm) killPlugin() {
 	x.t.Helper()
 	pid := x.hosts[1+x.rand.IntN(len(x.hosts)-1)].plugins()["in"]

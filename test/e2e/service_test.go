@@ -62,7 +62,7 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	}
 }
 
-// withCode returns the lines with a log code. If subscription is not empty, they must also name it.
+// withCode returns the log lines that have the given code and, if one is given, the subscription name.
 func (b *logBuffer) withCode(code, subscription string) []line {
 	return b.filter(strconv.Quote(code), func(l line) bool {
 		return l.text("code") == code && (subscription == "" || l.text("subscription") == subscription)
@@ -251,7 +251,7 @@ func (s *service) to(e *host.Endpoint, name string) *host.Publisher[[]byte] {
 	return host.To[[]byte](s.Host, e.To(name))
 }
 
-// record handles a subscription with f, and records each run.
+// record registers f as a subscription's handler, and records each run.
 func (s *service) record(sub *host.Subscription, f func(m *host.Message[[]byte]) error, rules ...host.Rule) *tally {
 	runs := &tally{}
 	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {

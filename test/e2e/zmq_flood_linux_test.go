@@ -161,7 +161,7 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 		t.Errorf("got %d dropped messages and %d lost by the shutdown, want all among the %d counted as lost", c.Dropped, cut.Lost, c.Lost)
 	}
 	// Each message was acked, reported as lost by the host or the plugin, or abandoned at shutdown. An
-	// abandoned retry copy counts for its message.
+	// abandoned retry copy is counted in place of its original message.
 	if sum := int(c.Acked+c.Lost) + peers + own + cut.Unhandled + cut.Handlers + cut.Cancelled + cut.Copies; sum != n {
 		t.Errorf("got %d messages accounted for, want %d", sum, n)
 	}

@@ -28,7 +28,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 		n, batch int
 		rules    []host.Rule
 	}{
-		// Enough to fill the socket buffers, where copies sent over a socket would deadlock.
+		// This many messages fill the socket buffers, so sending retry copies over a socket would deadlock.
 		"one worker": {n: 20_000},
 		"by key":     {n: 2_000, rules: []host.Rule{host.Workers(8), host.ByKey()}},
 		"batches":    {n: 2_000, batch: 32},

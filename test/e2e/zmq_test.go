@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// anyPort binds to a free port.
+// anyPort is an address that binds to a free port.
 const anyPort = "tcp://127.0.0.1:0"
 
 func zmqPlugin(t *testing.T) string {
@@ -43,8 +43,8 @@ func (s *service) listenAddress(e *host.Endpoint) string {
 	return as[0]
 }
 
-// retryToUnreadQueue returns a rule that sends copies to a queue without readers.
-// Dialing and replying endpoints need one, because they have no address of their own.
+// retryToUnreadQueue returns a rule that sends retry copies to a queue without readers. Dialing and
+// replying endpoints need such a rule, because they have no address of their own.
 func (s *service) retryToUnreadQueue() host.Rule {
 	s.t.Helper()
 	return host.RetryTo(s.zmq("copies", bound(settings.PatternQueue, anyPort)).To("copies"))

@@ -25,7 +25,7 @@ import (
 // bin is the directory of the built programs.
 var bin string
 
-// programs are built into bin. The integration tier adds those that need a broker.
+// programs lists the packages to build. Integration tests add the programs that need a broker.
 var programs = []string{
 	"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file", "./plugins/zmq/longshore-transport-zmq",
 	"./examples/quickstart", "./examples/audit-log", "./examples/queue-workers",
@@ -53,8 +53,7 @@ func TestMain(m *testing.M) {
 // stamp matches the timestamp in the pipe transport's output.
 var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
 
-// run runs a program in dir with the file input on standard input, and returns its output
-// and log.
+// run runs a program in dir, with the named file as its standard input. It returns the output and the log.
 func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)

@@ -60,7 +60,7 @@ func TestShopTour(t *testing.T) {
 	}
 }
 
-// The journal reads PGPORT, but the plugin does not get it. The two could silently use different servers.
+// The journal reads PGPORT, but the plugin does not inherit it, so they could silently use different servers.
 func TestShopWarnsOfAConnectionVariableThatThePluginLacks(t *testing.T) {
 	t.Parallel()
 	doctor := "PGPORT=1 KAFKA_BROKERS= DATABASE_URL=postgres://127.0.0.1/shop " + filepath.Join(bin, "shop") + " doctor --offline"

@@ -35,7 +35,8 @@ var (
 	goRun = regexp.MustCompile(`(.*)go run \.`)
 )
 
-// TestTutorial follows the tutorial as a reader would, in a new module and on the servers of make servers and make kafka.
+// TestTutorial follows the tutorial as a reader would, in a new module. It uses the same servers as
+// "make servers" and "make kafka".
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	dir, postgresFile, kafkaFile := t.TempDir(), startServer(t, "postgres"), startServer(t, "kafka")
@@ -100,7 +101,7 @@ func startServer(t *testing.T, name string) string {
 
 // reader holds the state of someone who follows the tutorial.
 type reader struct {
-	dir     string            // the new module
+	dir     string            // the directory of the new module
 	local   *strings.Replacer // puts the test's paths and ports into commands
 	profile string            // shell variables and functions defined so far; prefixed to each command
 	file    string            // the Go file that the tutorial mentioned last
@@ -160,7 +161,7 @@ func (r *reader) enter(t *testing.T, commands string) {
 	case strings.Contains(commands, "export "), strings.Contains(commands, "() {"):
 		r.profile += commands
 	case strings.Contains(commands, "--admin"):
-		// go run would not pass on the signal that stops the shop.
+		// Build and exec the shop, because "go run" would not pass on the signal that stops it.
 		script := goRun.ReplaceAllString(commands, "go build -ldflags=-s\nexec env ${1}./shop")
 		r.latest = startScript(t, r.profile+script, "host is ready")
 		if strings.Contains(commands, "SHOP_ADDRESS=") {

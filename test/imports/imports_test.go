@@ -97,8 +97,8 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 	}
 }
 
-// The only internal package allowed is pgclient, so that the plugin parses connection strings as the journal does.
-// In turn, pgclient must not import the host, the SDK or the protocol.
+// The plugins may import only one internal package, pgclient, which parses connection strings for the journal too.
+// pgclient itself must not import the host, the SDK or the protocol.
 func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
 	const pgclient = module + "internal/client/pgclient"
 	all, err := imports()
@@ -298,7 +298,7 @@ func receiverExported(d *ast.FuncDecl) bool {
 	return found
 }
 
-// useType calls use for the exported fields of a struct type, or for the whole of any other type.
+// useType visits the exported fields of a struct type, or the whole of any other type.
 func useType(t ast.Expr, use func(ast.Node)) {
 	s, ok := t.(*ast.StructType)
 	if !ok {

@@ -38,7 +38,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats"
 )
 
-// monitored is a service that reads a NATS stream of its own.
+// monitored describes a service that Prometheus scrapes. Each service reads its own NATS stream.
 type monitored struct {
 	job           string
 	messages      int
@@ -47,7 +47,7 @@ type monitored struct {
 	maxAckPending int
 	lost          int  // the number of lost messages that the transport reports at startup
 	replaced      bool // an earlier process has already nacked the messages
-	// settled is the state that the service reaches before its first scrape.
+	// settled is the health that the service must reach before Prometheus first scrapes it.
 	settled figures
 	alert   string
 }

@@ -88,7 +88,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 			if err != nil || !slices.EqualFunc(found, tt.want, func(f host.Finding, option string) bool { return f.Risk && f.Option == option && f.Fix != "" }) {
 				t.Errorf("got %v, %v, want risks for %q", found, err, tt.want)
 			}
-			// Explain's findings are logged at startup, so they must omit all risks except dead_letter_subscription's.
+			// Explain's findings are logged at startup. The only risk that they may include is dead_letter_subscription's.
 			tables, err := h.Explain(t.Context())
 			if err != nil {
 				t.Fatal(err)

@@ -128,7 +128,7 @@ func (u user) shipTheShop(module, tag string) {
 		u.sh("go version -m image/"+program, module+"\t"+tag+"\th1:")
 	}
 
-	// Without PATH and HOME, the shop can only find the plugin next to itself. Neither command connects.
+	// Without PATH and HOME, the shop must find the plugin in its own directory. Neither command connects to a server.
 	shop := "env -i DATABASE_URL=postgres://127.0.0.1:1/shop image/" + entrypoint
 	u.sh(shop+" doctor --strict --offline", "plugins start")
 	u.sh(shop+" "+args+" --help", "Flags of run") // --help is reached only if the earlier arguments are valid

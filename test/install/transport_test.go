@@ -65,7 +65,7 @@ func (u user) publishHarbour() {
 		u.t.Fatal(err)
 	}
 	u.env = append(u.env, "GORELEASER="+tools+"/goreleaser", "PLUGIN="+harbour)
-	// Build for one platform only, because each further one would compile all dependencies again.
+	// Build for one platform only, because each extra platform would compile all dependencies again.
 	u.sh(`longshore new transport harbour --module "$ORG/$PLUGIN"; mkdir site
 		cd $PLUGIN; go mod tidy
 		git init -q; git remote add origin https://example.com/author/$PLUGIN
