@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
-// Dial opens a TCP connection whose Close resets it. Before a graceful close, wait for the peer's
-// answer to anything that matters. ctx limits only the call.
+// Dial opens a TCP connection that Close resets. Close discards unsent data, so wait for the peer to confirm
+// important writes first. ctx applies only to the dial.
 func Dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := deadpeer.Dialer().DialContext(ctx, "tcp", address)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// sampleTime is how long a connection is observed before each decision.
+	// sampleTime is how long the pacer measures a connection before it decides whether to pause.
 	sampleTime = 10 * time.Millisecond
-	// busyReads is the minimum number of reads that a pause must merge into one to be worth its delay.
+	// busyReads is the fewest reads that one pause must combine. A pause that combines fewer is not worth the delay.
 	busyReads = 3
 	// largeRead is the size in bytes at which a read is big enough to need no pause after it.
 	largeRead = 48 << 10
@@ -32,8 +32,8 @@ type Pacer struct {
 	Pause time.Duration
 
 	since        time.Time // the start of the current sample
-	reads, bytes int       // totals of the current sample
-	unpaused     float64   // bytes per second before the pauses; 0 while there are none
+	reads, bytes int       // the number of reads and of bytes in the current sample
+	unpaused     float64   // bytes per second before the pauses began; 0 while not pausing
 	rest         time.Duration
 	restUntil    time.Time
 	next         time.Time // the earliest time of the next read

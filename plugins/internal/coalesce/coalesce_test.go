@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// pausedShare simulates ten seconds of reads, and returns the share of that time with pauses.
-// Without pauses, size bytes are read every gap. If peerWaits is true, no extra data piles up in a pause.
+// pausedShare simulates ten seconds of reads, and returns the fraction of that time spent in pauses.
+// The peer sends size bytes once per gap. If peerWaits is true, it sends no extra data during a pause.
 func pausedShare(gap time.Duration, size int, peerWaits bool) float64 {
 	const total = 10 * time.Second
 	p, now := Pacer{Pause: time.Millisecond}, time.Unix(0, 0)

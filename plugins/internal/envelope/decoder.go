@@ -54,8 +54,8 @@ func (d *Decoder) Use(m *Memory) {
 	d.headerSlab = slab[core.Header]{free: m.headers, reusable: &m.headers}
 }
 
-// Decode works like the function [Decode]. The returned headers have capacity for one
-// more, so appending one does not allocate.
+// Decode works like the function [Decode]. The returned list has spare capacity, so appending one header
+// does not allocate.
 func (d *Decoder) Decode(data []byte) (core.Headers, []byte, error) {
 	d.expectedCount, d.expectedBytes = max(d.expectedCount-1, 0), max(d.expectedBytes-len(data), 0)
 	if hasPrefix(data) {

@@ -81,7 +81,7 @@ func Append(dst []byte, headers core.Headers, payload []byte) []byte {
 	dst = slices.Grow(dst, prefixLen+encodedLen(n))
 	dst = append(dst, prefix...)
 	text := dst[len(dst) : len(dst)+encodedLen(n)]
-	raw := text[len(text)-n:] // the raw content is built at the end of text, then base64-encoded in place
+	raw := text[len(text)-n:] // build the raw content at the end of the text buffer, then encode it in place
 	b := binary.BigEndian.AppendUint32(raw[:0], uint32(n-lengthSize-len(payload)))
 	for i := range headers {
 		if inLines {

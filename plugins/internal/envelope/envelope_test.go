@@ -175,7 +175,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("payload of %d bytes out of %d", len(payload), len(data))
 		}
 		if !envelope.Needed(hs, payload) {
-			return // it would be sent without an envelope
+			return // this message would be sent without an envelope
 		}
 		text := envelope.Append(nil, hs, payload)
 		if len(text) != envelope.Len(hs, payload) {

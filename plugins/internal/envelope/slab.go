@@ -15,10 +15,9 @@ type slab[T any] struct {
 // slab alive.
 const slabSize = 256 << 10
 
-// reserve returns space for n elements, which count as used only after commit. If the
-// slab is too small, reserve allocates a new one of up to slabSize bytes. total is the
-// number of elements that the caller expects to need for its whole batch. A large
-// request gets its own allocation.
+// reserve returns space for n elements, which count as used only after commit. If the slab is too small,
+// reserve allocates a new one of up to slabSize bytes. The total argument is the number of elements that the
+// caller expects to need for its whole batch. A large request gets its own allocation.
 func (s *slab[T]) reserve(n, total int) []T {
 	var t T
 	maxElems := slabSize / int(unsafe.Sizeof(t))

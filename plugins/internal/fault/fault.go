@@ -17,7 +17,7 @@ func Permanent(code core.FaultCode, format string, args ...any) *core.Fault {
 	return &core.Fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Transient returns a fault for an operation that may succeed on a retry. fix is the
+// Transient returns a fault for an operation that may succeed on a retry. The fix argument is the
 // advice for the user.
 func Transient(code core.FaultCode, fix, format string, args ...any) *core.Fault {
 	f := Permanent(code, format, args...)

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// list allocates a list of n headers.
+// list allocates a list of n headers from l.
 func list(l *headerpool.Allocator, n int) core.Headers {
 	h := l.Reserve(n + 1)
 	for i := range n {
@@ -21,7 +21,7 @@ func list(l *headerpool.Allocator, n int) core.Headers {
 	return l.Commit(h)
 }
 
-// Appending one header to a list must not overwrite another list, whatever the list's length or memory.
+// Appending a header to one list must not overwrite another, for any list length, with or without a Memory.
 func TestListsStayApart(t *testing.T) {
 	var memory headerpool.Memory
 	for _, m := range []*headerpool.Memory{nil, &memory, &memory, &memory} {

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
-// Password returns the content of the file at path, or value if path is empty. setting names the
-// setting that holds the path. Spaces around the password stay, because they may be part of it.
+// Password returns the content of the file at path, or value if path is empty. The setting argument names
+// the option that holds the path. Spaces around the password are kept, because they may be part of it.
 func Password(value core.Secret, setting, path string) (string, error) {
 	if path == "" {
 		return value.Reveal(), nil
@@ -35,7 +35,7 @@ func Token(value core.Secret, setting, path string) (string, error) {
 	return token, nil
 }
 
-// Trim is [Token] for a setting that has no file.
+// Trim is like [Token], for a secret that cannot be given as a file.
 func Trim(value core.Secret) core.Secret {
 	return core.NewSecret(strings.TrimSpace(value.Reveal()))
 }

@@ -21,19 +21,19 @@ import (
 // [Loan] with Lend.
 type Buffer struct {
 	source io.Reader
-	raw    syscall.RawConn // nil if the source cannot be polled
+	raw    syscall.RawConn // the source's socket; nil if the source cannot be polled
 
 	slab      *slab // the block of pooled memory that reads go into; may be nil
 	start     int   // offset of the first byte not yet taken
 	end       int   // offset after the last byte read
 	takenFrom int   // offset of the first taken byte that is not yet lent or released
-	needed    int   // number of bytes from start that the caller is waiting for; see Need
+	needed    int   // the number of contiguous bytes that the caller has requested with Need
 	nextSize  int   // size of the next slab
 	maxSize   int   // upper limit of nextSize
 
 	claim Claim
 
-	retired []span // taken bytes in earlier slabs, not yet passed to Lend or Release
+	retired []span // byte ranges taken from earlier slabs and not yet lent or released
 
 	readFunc     func(fd uintptr) bool // the method readFD, stored to avoid allocating a closure per read
 	readableFunc func(fd uintptr) bool // the function readable, which Wait passes to raw.Read
@@ -123,8 +123,8 @@ func (b *Buffer) Wait() error {
 // io.ErrUnexpectedEOF if bytes are still buffered. Other errors, such as net.ErrClosed,
 // come from the connection.
 func (b *Buffer) Fill() error {
-	// reserve may wait for the memory budget. Call it here first, because a wait inside
-	// readFD would prevent the connection from being closed.
+	// Call b.reserve before readFD does. It may wait for the memory budget, and waiting inside readFD
+	// would prevent the connection from being closed.
 	if b.raw == nil || b.Buffered() > 0 {
 		if err := b.reserve(); err != nil {
 			return err

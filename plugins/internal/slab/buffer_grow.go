@@ -19,7 +19,7 @@ func (b *Buffer) reserve() error {
 	return b.switchSlab()
 }
 
-// canReadInPlace reports whether the next read should use the current slab. exclusive
+// canReadInPlace reports whether the next read should use the current slab. The exclusive argument
 // is true if no bytes consumed with [Buffer.Take] still refer to that slab.
 func (b *Buffer) canReadInPlace(exclusive bool) bool {
 	size, pending := len(b.slab.data), b.Buffered()

@@ -167,7 +167,7 @@ func (c *claim) SetReading(on bool) {
 	}
 }
 
-// For a record above the pooled sizes, the buffer grows its claim in steps and releases it afterwards.
+// To read a record larger than any pooled slab, the buffer acquires memory from its Claim in steps, then releases it.
 // If Acquire fails, Fill returns the error.
 func TestBufferAcquiresLargeSlabsThroughItsClaim(t *testing.T) {
 	in := append(record('a', 2<<20), record('b', 10)...)
@@ -202,7 +202,7 @@ func TestBufferAcquiresLargeSlabsThroughItsClaim(t *testing.T) {
 	}
 }
 
-// The buffer holds no slab while it waits for a connection. A close inside a record is an unexpected EOF.
+// An empty buffer holds no slab while it waits for input. If the peer closes mid-record, the EOF is unexpected.
 func TestBufferOfConnection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
