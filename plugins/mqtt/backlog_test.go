@@ -71,7 +71,7 @@ func (b *backlog) open() *journal.Journal {
 	return j
 }
 
-// service returns a service with a persistent session. Its handler calls onMessage for every message.
+// service returns a service with a persistent session, and its journal. The handler calls onMessage.
 func (b *backlog) service(onMessage func(retry bool)) (*servicetest.Service, *journal.Journal) {
 	j := b.open()
 	s := servicetest.New(b.t, host.WithJournal(j))
@@ -133,7 +133,7 @@ func TestShutdownDuringABurstDuplicatesNoRetry(t *testing.T) {
 	b.finish(func(bool) {})
 }
 
-// With a receive maximum of 1, published copies queue at the broker, which loses them when it restarts.
+// With a receive maximum of 1, retry copies wait in the broker's queue, which a broker restart discards.
 func TestRetriesLostWithTheSessionArePublishedAgain(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 100)

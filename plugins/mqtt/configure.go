@@ -16,7 +16,7 @@ import (
 
 const (
 	maxKeepAlive = math.MaxUint16 * time.Second
-	// longest is the maximum interval. One second more would mean "never expires" in MQTT.
+	// longest is the largest expiry or delay that can be set. One second more means "never expires" in MQTT.
 	longest = (math.MaxUint32 - 1) * time.Second
 )
 

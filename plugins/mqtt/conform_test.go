@@ -28,7 +28,7 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	collect := external.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
-	smallPackets(&set) // the default packet limit is slow to test, and "make cards" covers it
+	smallPackets(&set) // testing the default packet limit is slow, and "make cards" already does it
 	change(&set)
 	responder := "echo/" + rand.Text()
 	connectAs(t, "mqtt://"+address, responder).responder(responder, echo)

@@ -18,13 +18,13 @@ import (
 // conn is a connected endpoint.
 type conn struct {
 	endpoint *endpoint
-	main     *connection // used for publishing
+	main     *connection // the default connection, used for publishing
 	links    links
 	options  publishOptions
 	requests *requests
 	resident atomic.Int64 // bytes of queued QoS 1 and 2 messages in memory, across all connections
 
-	turn sync.Mutex // serializes the opening of further connections
+	turn sync.Mutex // held while Subscribe opens an additional connection
 
 	mu          sync.Mutex
 	connections map[string]*connection
@@ -34,7 +34,7 @@ type conn struct {
 // connection is one MQTT session. Subscriptions choose it by name.
 type connection struct {
 	*session.Session
-	routes map[string]*route // by filter as sent in SUBSCRIBE; guarded by conn.mu
+	routes map[string]*route // keyed by the filter as sent in SUBSCRIBE; guarded by conn.mu
 }
 
 // route is a filter that one or more subscriptions share.

@@ -86,7 +86,7 @@ func TestDedicatedConnectionHasItsOwnReceiveMaximum(t *testing.T) {
 	}
 	d.ack(slow, held...)
 	d.receive(slow, 1)
-	// A subscription that Inspect did not see opens its connection in Subscribe.
+	// Inspect was not told about this subscription, so Subscribe has to open its connection.
 	late := d.subscribe(registration(t, b.Name("late"), settings.SubscribeOptions{Connection: "later"}))
 	b.PublishAll(mosquitto.Message{Topic: "late", QoS: 1}, "x")
 	d.receive(late, 1)
@@ -94,7 +94,7 @@ func TestDedicatedConnectionHasItsOwnReceiveMaximum(t *testing.T) {
 }
 
 // The link is reported down, with a reason, while any connection is down. Unacked deliveries are
-// voided before it is reported up again.
+// voided before the link is reported up again.
 func TestLinkStateFollowsDisconnectAndReconnect(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

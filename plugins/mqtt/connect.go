@@ -25,8 +25,8 @@ import (
 // abandonLimit is the timeout for closing an unused connection.
 const abandonLimit = 2 * time.Second
 
-// Connect opens the connections that the subscriptions of the last Inspect call need. It retries transient
-// failures until ctx ends.
+// Connect opens a connection for each connection name in the last Inspect call, and the main connection. It
+// retries transient failures until ctx ends.
 func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, connections: make(map[string]*connection)}
 	byName := map[string][]reader{"": nil}
@@ -86,8 +86,8 @@ func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 	return first
 }
 
-// open registers the routes before connecting, because a resumed session delivers
-// messages immediately.
+// open creates the named connection. It registers the routes before connecting, because a resumed session
+// delivers messages immediately.
 func (c *conn) open(ctx context.Context, name string, readers []reader) (*connection, error) {
 	config := c.endpoint.session(name)
 	config.State = c.links.add(name)
@@ -106,7 +106,7 @@ func (c *conn) open(ctx context.Context, name string, readers []reader) (*connec
 func (c *conn) drop(name string, o *connection) {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonLimit)
 	defer cancel()
-	_ = o.Close(ctx, false) // ignored, because the caller already has a more useful error
+	_ = o.Close(ctx, false) // ignore the error, because the caller already has a more useful one
 	c.links.remove(name)
 }
 
@@ -158,7 +158,7 @@ func (e *endpoint) connectPacket(name string) paho.Connect {
 			ReceiveMaximum:        new(uint16(s.ReceiveMaximum)),
 			MaximumPacketSize:     new(uint32(s.MaxPacketSize)),
 			RequestResponseInfo:   name == "",
-			RequestProblemInfo:    true, // MQTT's default, but not Paho's
+			RequestProblemInfo:    true, // true is MQTT's default, but Paho defaults to false
 		},
 	}
 	if w := s.Will; w != nil && name == "" {

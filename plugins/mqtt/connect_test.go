@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// roundTrip checks that d receives a 2 MiB message that it publishes.
+// roundTrip publishes a 2 MiB message and checks that d receives it.
 func (d *direct) roundTrip(name string) {
 	d.t.Helper()
 	s := d.subscribe(registration(d.t, name, settings.SubscribeOptions{}))
@@ -38,7 +38,7 @@ func TestDefaultsAdmitLargeMessagesAndGenerateClientIDs(t *testing.T) {
 	t.Parallel()
 	url := "tcp://" + embed(t, false).address
 	first, second := connectAs(t, url, ""), connectAs(t, url, "")
-	first.roundTrip("first") // fails if the two share a client id, since the second would take over the session
+	first.roundTrip("first") // with a shared client id, the second endpoint would have evicted the first
 	second.roundTrip("second")
 }
 

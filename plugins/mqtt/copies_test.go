@@ -26,8 +26,8 @@ func copyOf(x *pluginapi.Delivery, to string, purpose pluginapi.Purpose) plugina
 	}
 }
 
-// A copy has its delivery's QoS (at least 1) and remaining expiry. A dead letter does not expire.
-// Neither is retained.
+// A retry copy keeps the original's QoS (raised to at least 1) and remaining expiry. A dead letter does not
+// expire. Neither has the retain flag.
 func TestCopyInheritsQoSAndExpiry(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

@@ -19,13 +19,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// direct is an endpoint that is called without a host.
+// direct wraps an endpoint that the test calls directly, without a host.
 type direct struct {
 	t     testing.TB
 	ctx   context.Context //nolint:containedctx // bounds the test's calls
 	conn  pluginapi.Conn
 	log   *logtest.Log
-	close func() // safe to call twice
+	close func() // closes the endpoint; safe to call twice
 }
 
 // settingsFor returns settings with the given URL and client id.
@@ -52,7 +52,7 @@ func unopened(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, 
 	return d, e
 }
 
-// manualDeadline is a context whose deadline expires when the test closes passed.
+// manualDeadline is a context whose deadline expires when the test closes the channel in its passed field.
 type manualDeadline struct {
 	context.Context //nolint:containedctx // this type is a context
 	passed          chan struct{}
@@ -173,7 +173,7 @@ func (d *direct) ack(s pluginapi.Subscription, ds ...pluginapi.Delivery) {
 	}
 }
 
-// outgoing returns messages with the payloads 0, 1, ... to a topic.
+// outgoing returns n messages for topic, with the payloads "0", "1" and so on.
 func outgoing(t testing.TB, topic string, n int, o settings.PublishOptions) []pluginapi.Outgoing {
 	t.Helper()
 	msgs := make([]pluginapi.Outgoing, n)
@@ -184,7 +184,7 @@ func outgoing(t testing.TB, topic string, n int, o settings.PublishOptions) []pl
 	return msgs
 }
 
-// publish publishes and returns the receipts.
+// publish sends msgs and returns their receipts.
 func (d *direct) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	d.t.Helper()
 	return servicetest.Publish(d.ctx, d.t, d.conn, msgs...)
@@ -229,8 +229,8 @@ func (s *states) last() pluginapi.LinkState {
 	return all[len(all)-1]
 }
 
-// responder answers requests on topic until the test ends. It sends one reply for each string that
-// answer returns.
+// responder answers requests on topic until the test ends. It calls answer for each request, and sends
+// each returned string as a reply.
 func (d *direct) responder(topic string, answer func(m core.Message) []string) {
 	d.t.Helper()
 	s, err := d.conn.Subscribe(d.ctx, pluginapi.Registration{Name: topic})

@@ -25,7 +25,7 @@ type embedded struct {
 	address string
 }
 
-// allowAll admits every client, denies topics under closed/, and lets a test edit CONNACK.
+// allowAll is a broker hook that admits every client, denies topics under closed/, and lets a test edit CONNACK.
 type allowAll struct {
 	mochi.HookBase
 	connack func(*packets.Properties)
@@ -60,7 +60,7 @@ func embed(t *testing.T, plain bool) *embedded {
 	})
 }
 
-// embedWith starts an embedded broker that passes the properties of each CONNACK to connack for editing.
+// embedWith starts an embedded broker. The connack callback may edit the properties of each CONNACK.
 func embedWith(t *testing.T, connack func(*packets.Properties)) *embedded {
 	t.Helper()
 	o := &mochi.Options{InlineClient: true, Capabilities: mochi.NewDefaultServerCapabilities(), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
@@ -97,7 +97,7 @@ func closeBroker(s *mochi.Server) error {
 	return s.Close()
 }
 
-// publish publishes at QoS 1.
+// publish sends payload to topic at QoS 1.
 func (e *embedded) publish(topic, payload string) {
 	e.t.Helper()
 	if err := e.server.Publish(topic, []byte(payload), false, 1); err != nil {

@@ -21,11 +21,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// hour is an expiry in seconds that outlasts any test.
+// hour is a message expiry, in seconds, that outlasts any test.
 const hour = 3600
 
-// startGateway starts a service that forwards in/+ to out through a second plugin process. It keeps
-// the order within each topic.
+// startGateway starts a service that forwards messages from the filter "in/+" to the topic "out", through a
+// second plugin process. It keeps the order within each topic.
 func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath string) *service {
 	t.Helper()
 	j, err := journal.Open(journalPath)
@@ -42,7 +42,7 @@ func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath stri
 	return s
 }
 
-// retainAndExpiry describes messages in sorted order. It rounds the expiry up to hours.
+// retainAndExpiry returns one line per message, sorted. Each expiry is rounded up to whole hours.
 func retainAndExpiry(messages []mosquitto.Message) (lines []string) {
 	for _, m := range messages {
 		lines = append(lines, fmt.Sprintf("%s retain=%t expiry=%dh", m.Payload, m.Retain, (m.Expiry+hour-1)/hour))
@@ -86,7 +86,7 @@ func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
 	b.Await(len(messages), "Received PUBACK from "+clientID)
 	expired := time.After(shortExpiry * time.Second)
 	s.Stop()
-	<-expired // the plugin's process has no fake clock
+	<-expired // wait in real time, because the plugin runs in another process
 
 	s = startGateway(t, b, b.URL(), path)
 	got := out.Messages(2)

@@ -42,7 +42,7 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	cmd := exec.CommandContext(ctx, "sh", filepath.Join("testdata", "clients", name))
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that Cancel can kill every process of a shell pipeline
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a process group lets Cancel kill the whole shell pipeline
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(leaktest.Run(m, atExit...))
 }
 
-// pluginPath builds the plugin.
+// pluginPath builds the plugin and returns the path of its executable.
 func pluginPath(t *testing.T) string {
 	t.Helper()
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
@@ -44,7 +44,7 @@ func killPlugin(t *testing.T, line string) {
 	}
 }
 
-// persistent returns set with a persistent session.
+// persistent returns a copy of the settings with a persistent session enabled.
 func persistent(set settings.Settings) settings.Settings {
 	set.CleanStart, set.SessionExpiry = new(false), core.Duration(time.Hour)
 	return set
@@ -55,7 +55,7 @@ func persistentSession(s *settings.Settings) {
 	s.CleanStart, s.SessionExpiry = new(false), core.Duration(time.Hour)
 }
 
-// clientID is the service's name at the broker.
+// clientID is the MQTT client id of the service under test.
 const clientID = "svc"
 
 // smallPackets lowers the packet limit to 1 MiB.

@@ -134,8 +134,8 @@ func varint(n int) []byte {
 	}
 }
 
-// serveCorrectly acts as a correct server. After a SUBACK it publishes "good", or closes the
-// connection if first is true.
+// serveCorrectly acts as a correct server. After a SUBACK, it publishes the payload "good". If the
+// parameter first is true, it closes the connection instead.
 func (g *serverConn) serveCorrectly(first bool) {
 	for {
 		p := g.next()
@@ -230,7 +230,7 @@ func misbehaviors() map[string]func(*serverConn) {
 	}
 }
 
-// flood sends the packets that next returns for half a second, without reading.
+// flood spends half a second sending the packets that the next callback generates. It reads nothing meanwhile.
 func (g *serverConn) flood(next func(i int) string) {
 	_ = g.write(accepted)
 	var b strings.Builder

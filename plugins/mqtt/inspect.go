@@ -122,7 +122,7 @@ func conflict(o, r *reader) []pluginapi.Finding {
 	return nil
 }
 
-// share records in reports which subscriptions use the same connection, and so share its receive maximum.
+// share lists, in each report, the other subscriptions on the same connection. They share one receive maximum.
 func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	for i := range e.readers {
 		for k := range e.readers {
@@ -176,8 +176,8 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	return report
 }
 
-// connections lists the connections that publish to t. Copies and dead letters use the
-// connection of their original.
+// connections returns the names of the connections that may publish to t. A copy or dead letter is
+// published on the connection that delivered its original.
 func (e *endpoint) connections(t *pluginapi.Target) []string {
 	if len(t.For) == 0 || t.Purpose != pluginapi.PurposeRetry && t.Purpose != pluginapi.PurposeDeadLetter {
 		return []string{""}
@@ -202,7 +202,7 @@ func (e *endpoint) publishing(r core.Retention) core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmStored, Retains: r, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 		MaxBytes: min(e.settings.MaxPacketSize-packetRoom, MaxMessage), MaxHeaders: min(int(e.settings.MaxPacketSize/headerRoom), MaxHeaders),
-		Drops:         true, // a broker limits the queue of each session
+		Drops:         true, // a broker drops messages once a session's queue is full
 		ForwardsCarry: true,
 	}
 }

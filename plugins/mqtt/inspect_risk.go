@@ -12,7 +12,7 @@ import (
 // minUsefulExpiry is the shortest session expiry that outlasts a slow deploy or a reboot.
 const minUsefulExpiry = 10 * time.Minute
 
-// risks returns the ways in which the settings and r's options lose r's messages.
+// risks returns a finding for each setting or option that can make the subscription r lose messages.
 func (e *endpoint) risks(r *reader) (found []pluginapi.Finding) {
 	add := func(option, message, fix string) {
 		found = append(found, pluginapi.Finding{Risk: true, Option: option, Message: message, Fix: fix})

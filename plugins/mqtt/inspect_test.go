@@ -163,7 +163,7 @@ func TestInspectSameFilter(t *testing.T) {
 		{"one in a group", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Group: "g"}), ""},
 		{"two groups", registration(t, "a", settings.SubscribeOptions{Group: "g"}), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Group: "h"}), ""},
 		{"two connections", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Connection: "b"}), ""},
-		{"overlapping", registration(t, "a/b", plain), registration(t, "a/#", settings.SubscribeOptions{QoS: new(2), Filter: true}), ""}, // can only be checked after connecting
+		{"overlapping", registration(t, "a/b", plain), registration(t, "a/#", settings.SubscribeOptions{QoS: new(2), Filter: true}), ""}, // overlaps can be checked only after connecting
 		{"one identifier", registration(t, collision[0], plain), registration(t, collision[1], plain), collision[0] + "; " + collision[1] + "; identifier; connection"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -309,7 +309,7 @@ func TestInspectReplacesThePreviousUsage(t *testing.T) {
 	}
 }
 
-// atStartup returns the findings that a host acts on at startup. It omits risks that are not also warnings.
+// atStartup keeps only the findings that a host acts on at startup: it drops a Risk unless Warning is also set.
 func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

@@ -14,9 +14,9 @@ import (
 // links combines the states of all connections into one.
 type links struct {
 	mu        sync.Mutex
-	each      map[string]pluginapi.LinkState // by connection name
+	each      map[string]pluginapi.LinkState // the state of each connection, by name
 	last      pluginapi.LinkState
-	known     bool // the listener has received the state in last
+	known     bool // the listener has already received the state in the field last
 	to        func(pluginapi.LinkState)
 	notifying bool
 }

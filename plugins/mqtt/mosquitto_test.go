@@ -51,7 +51,7 @@ func newServiceWith(t *testing.T, b *mosquitto.Broker, option host.Option, chang
 	return s
 }
 
-// through connects through a proxy.
+// through returns a settings change that makes the plugin connect through the proxy p.
 func through(p *proxy.Proxy) func(*settings.Settings) {
 	return func(s *settings.Settings) { s.URL = settings.URL(p.URL()) }
 }
@@ -94,7 +94,7 @@ func (s *service) local(runs []string) (out []string) {
 	return out
 }
 
-// untilAttempt returns a handler that returns result before attempt n, and acks from then on.
+// untilAttempt returns a handler that fails with the given error before attempt n, and acks from then on.
 func untilAttempt(n uint64, result error) func(*host.Message[[]byte]) error {
 	return func(m *host.Message[[]byte]) error {
 		if m.Attempt() >= n {
@@ -138,7 +138,7 @@ func (s *service) kill() {
 	s.Eventually("the plugin is restarted", func() bool { return len(s.Log.Lines("plugin process started")) > len(started) })
 }
 
-// expectRedelivery checks that the next service with the same client id receives x again.
+// expectRedelivery checks that the next service with the same client id receives the message "x" again.
 func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
 	t.Helper()
 	s := newService(t, b, persistentSession)
@@ -174,7 +174,7 @@ func numbers(n int) []string {
 	return out
 }
 
-// copied formats a retry copy as a mosquitto subscriber reports it.
+// copied returns the text that a Mosquitto subscriber reports for a retry copy.
 func copied(name, payload string, count int) string {
 	return fmt.Sprintf("%s %s x-ruststream-retry-count=%d", name, payload, count)
 }

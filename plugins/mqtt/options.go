@@ -11,7 +11,7 @@ import (
 type publishOptions struct {
 	kinds [4]optionsRead
 	n     int
-	next  int // the entry to replace
+	next  int // the index of the cache entry to replace next
 }
 
 type optionsRead struct {

@@ -15,7 +15,7 @@ type reader struct {
 	id      uint32
 	name    string
 	options settings.SubscribeOptions
-	wire    string // as sent in SUBSCRIBE, such as "$share/workers/jobs"
+	wire    string // the filter as sent in SUBSCRIBE, such as "$share/workers/jobs"
 }
 
 func newReader(r *pluginapi.Registration, o *settings.SubscribeOptions) reader {
@@ -31,8 +31,8 @@ func (r *reader) filter() session.Filter {
 	}
 }
 
-// address returns the topic that retry copies go to. It is empty for a filter, which is not a topic, and
-// with no_local, which would hide the copies.
+// address returns the topic that retry copies go to. It returns "" for a filter, which cannot be published
+// to. It also returns "" with no_local, because the subscription would not receive its own copies.
 func (r *reader) address() string {
 	if r.options.Filter || r.options.NoLocal {
 		return ""
@@ -40,7 +40,7 @@ func (r *reader) address() string {
 	return r.name
 }
 
-// reads reports whether r receives messages published to a topic on a connection.
+// reads reports whether r receives the messages that the named connection publishes to the given topic.
 func (r *reader) reads(name, connection string) bool {
 	if r.options.NoLocal && r.options.Connection == connection {
 		return false

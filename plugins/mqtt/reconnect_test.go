@@ -24,7 +24,7 @@ import (
 type held struct {
 	*service
 	p    *proxy.Proxy
-	goOn chan error // the result of the first run
+	goOn chan error // the test sends the result of the handler's first run here
 }
 
 // hold starts a service and waits until its handler blocks in the first run. Later runs return laterResult.
@@ -143,7 +143,7 @@ func TestLateAckDoesNotSettleMessageWithSamePacketID(t *testing.T) {
 	h := hold(t, shared.For(t), cleanSession, host.Leave(), host.Workers(2))
 	h.disconnect()
 	h.reconnect("lost")
-	h.b.Await(2, "Sending SUBACK to "+clientID) // the reconnect is logged before the broker has the subscription
+	h.b.Await(2, "Sending SUBACK to "+clientID) // wait for the SUBACK, since the plugin logs the reconnect earlier
 	h.put("t", "stranger", 1)
 	servicetest.Expect(t, "runs", h.AwaitStarted(1), "t 1 stranger")
 	h.goOn <- nil
@@ -251,7 +251,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 	s.AwaitStarted(1)
 	p.Stall(proxy.ToClient)
 	close(goOn)
-	s.b.Await(1, "Sending PUBREL to "+clientID) // the stalled proxy does not forward it
+	s.b.Await(1, "Sending PUBREL to "+clientID) // the proxy is stalled, so this PUBREL never reaches the plugin
 	s.kill()
 	p.Resume()
 	for _, payload := range numbers(n) {

@@ -31,12 +31,12 @@ const (
 // requests matches replies to pending requests.
 type requests struct {
 	conn    *conn
-	closing context.Context // canceled by close
+	closing context.Context // canceled when the endpoint closes
 	cancel  context.CancelFunc
 
-	turn     chan struct{} // a cancelable lock for open and close
+	turn     chan struct{} // a lock with a cancelable wait, held by the methods open and close
 	route    *session.Route
-	topic    string // empty until the first request
+	topic    string // the reply topic; empty until the first request
 	idPrefix string
 	receiver *intake.Receiver
 	reading  sync.WaitGroup
@@ -44,8 +44,8 @@ type requests struct {
 	lastID atomic.Uint64
 
 	mu      sync.Mutex
-	waiting map[string]*waiter // by correlation id
-	over    *core.Fault        // set when no more requests are possible
+	waiting map[string]*waiter // the pending requests, by correlation id
+	over    *core.Fault        // the fault for all further requests; nil while they are possible
 }
 
 func newRequests(c *conn) *requests {
@@ -94,8 +94,8 @@ func (c *conn) reads(name string) bool {
 	return c.main.routes[name] != nil
 }
 
-// replyTopic derives the reply topic from the client id, so that a persistent session
-// does not accumulate subscriptions. A hash keeps sanitized ids distinct.
+// replyTopic derives the reply topic from the client id, so that a persistent session does not accumulate
+// subscriptions. If characters in the id must be replaced, a hash is added to keep the topic unique.
 func replyTopic(root, clientID string) string {
 	if root == "" || topic.CheckTopic(root) != nil {
 		root = replyRoot

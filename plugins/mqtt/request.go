@@ -59,8 +59,8 @@ func (c *conn) request(ctx context.Context, m *pluginapi.Outgoing) (core.Message
 	return w.wait(ctx)
 }
 
-// asPost validates and clones a request, since the caller may return before it is
-// sent.
+// asPost validates a request and converts it to a Post. It clones the message, since the caller may
+// return before the message is sent.
 func (c *conn) asPost(m *pluginapi.Outgoing) (*outbox.Post, *core.Fault) {
 	var o settings.PublishOptions
 	if err := m.Options.Bind(&o); err != nil {
@@ -107,7 +107,7 @@ func (w *waiter) wait(ctx context.Context) (core.Message, *core.Fault) {
 	}
 }
 
-// undeliverable returns a fault if the receipt rules out a reply.
+// undeliverable returns a fault if the request's publish receipt shows that no reply can come.
 func undeliverable(r pluginapi.Receipt) *core.Fault {
 	switch {
 	case r.Status == pluginapi.ReceiptRefused:

@@ -59,7 +59,7 @@ func TestConcurrentRequestsGetTheirOwnReplies(t *testing.T) {
 	}
 }
 
-// A request returns its first reply. Further replies must not be mistaken for those of the next request.
+// A request returns its first reply. Further replies must not be taken as the reply to the next request.
 func TestRequestIgnoresExtraReplies(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

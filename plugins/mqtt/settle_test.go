@@ -34,7 +34,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 			for i, payload := range []string{"ack", "drop"} {
 				s.put("t", payload, qos)
 				servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 "+payload)
-				if qos == 2 { // wait for the QoS 2 handshake to finish, because shutdown does not
+				if qos == 2 { // shutdown does not wait for the QoS 2 handshake, so wait for it here
 					s.b.Await(i+1, "Received PUBCOMP from "+clientID)
 				}
 			}
@@ -49,7 +49,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 	}
 }
 
-// With a window of 1, the second message arrives only if the unacked first one has returned its credit.
+// With a window of 1, the second message arrives only if leaving the first one unacked frees its window slot.
 func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 	t.Parallel()
 	for qos, ack := range map[int]string{1: "out PUBACK", 2: "out PUBREC"} {
@@ -121,7 +121,7 @@ func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	s.expectCodes(nil)
 }
 
-// A delivery is named after its topic, not after the filter.
+// A delivery's Name is the topic, not the filter, so the retry copy can be published to that name.
 func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// receiveUntil receives and acks messages up to the payload last. It returns the payloads, and marks
-// those of retained messages.
+// receiveUntil receives and acks messages until one has the given payload. It returns all the payloads, with
+// a mark on those of retained messages.
 func (d *direct) receiveUntil(s pluginapi.Subscription, last string) []string {
 	d.t.Helper()
 	var got []string

@@ -34,7 +34,7 @@ func (s *subscription) StopIntake() {
 	}
 }
 
-// Close acks nothing. It unsubscribes unless the session is persistent.
+// Close ends the subscription without acking anything. It unsubscribes unless the session is persistent.
 func (s *subscription) Close(context.Context) error {
 	s.StopIntake()
 	s.Receiver.Close()

@@ -48,8 +48,8 @@ func (s *service) trace() []string {
 	return out
 }
 
-// cutAny is like strings.Cut, but tries two separators in turn. If text starts with the separator, before
-// is the separator instead of "".
+// cutAny is like strings.Cut, but tries two separators in turn. If text starts with the separator, the
+// first result is the separator instead of "".
 func cutAny(text, first, second string) (before, after string, ok bool) {
 	for _, word := range []string{first, second} {
 		if before, after, ok := strings.Cut(text, word); ok {
@@ -122,8 +122,8 @@ func (s *service) expectSent(want ...string) {
 	servicetest.Expect(s.t, "sent", got, want...)
 }
 
-// publishedBeforeAck checks that the first QoS 1 delivery from one topic is acked only
-// after the broker has confirmed its copy or dead letter on another.
+// publishedBeforeAck checks that the first QoS 1 delivery on the source topic is acked only after the
+// broker has confirmed its copy or dead letter on the destination topic.
 func (s *service) publishedBeforeAck(from, to string) {
 	s.t.Helper()
 	s.expectInOrder("in PUBLISH "+from+" q1 #1", "out PUBLISH "+to+" q1 @1", "in PUBACK @1", "out PUBACK #1")

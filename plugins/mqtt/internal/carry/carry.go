@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package carry encodes the data that travels with a delivery and returns with its
-// copies, dead letters and forwards. Journals store it, so the layout is fixed.
+// Package carry encodes the MQTT metadata that is attached to a delivery. The host passes it back when it
+// publishes a copy, dead letter or forward. Journals store it, so the layout is fixed.
 package carry
 
 import (

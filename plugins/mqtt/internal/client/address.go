@@ -44,8 +44,8 @@ var schemes = map[string]Address{
 
 const urlExample = "write mqtt://host:1883, mqtts://host:8883, ws://host/mqtt or wss://host/mqtt"
 
-// ParseURLs parses a comma-separated list of broker URLs. Only the first may have
-// credentials. Unlike the errors of net/url, the diagnostic never contains them.
+// ParseURLs parses a comma-separated list of broker URLs. Only the first may have credentials.
+// Unlike the errors of net/url, the returned diagnostic never contains the credentials.
 func ParseURLs(text string) ([]Address, Credentials, *core.Diagnostic) {
 	var user Credentials
 	// Cutting at the last @ also hides a password that is not properly encoded.

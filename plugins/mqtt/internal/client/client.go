@@ -28,8 +28,8 @@ import (
 
 const (
 	defaultConnectTimeout = 30 * time.Second
-	// flapping is how many short-lived connections in a row suggest that another
-	// client has our id. Mosquitto 2.0 closes the old connection without saying why.
+	// flapping is the number of short-lived connections in a row after which we suspect that another client
+	// uses our client id. Mosquitto 2.0 closes the evicted connection without giving a reason.
 	flapping = 5
 	// flappingFactor multiplies the maximum reconnect delay while connections keep dropping. The result
 	// stays below the time that a publish waits for a connection.
@@ -52,16 +52,16 @@ type Client struct {
 	closeCode byte  // the reason code of the final DISCONNECT; set before life is canceled
 	link      *Link // the latest link
 
-	// Owned by run until done is closed.
+	// Only the goroutine in Client.run uses the fields below, until the done channel is closed.
 	address    Address
-	password   []byte // the password of the latest attempt
-	links      uint64 // successful connections
+	password   []byte // the password used in the latest connection attempt
+	links      uint64 // the number of successful connections so far
 	shortLived int    // consecutive connections that the broker dropped early
 	failures   int    // failed attempts since the last warning
 	lastErr    error
 	final      *core.Fault
 
-	warnedFailure  map[string]time.Time // when each kind of failure was last logged, keyed by its fix
+	warnedFailure  map[string]time.Time // when each kind of failure was last logged, keyed by its advice text
 	warnedFlapping time.Time
 }
 
@@ -194,7 +194,7 @@ func (c *Client) run() {
 	}
 }
 
-// reportFailure tells the handler of a failed reconnect. It logs each kind of failure at once, and then
+// reportFailure passes a failed reconnect to the Handler. It logs each kind of failure at once, and then
 // at most once per warnInterval.
 func (c *Client) reportFailure(f *core.Fault) {
 	if c.links > 0 {

@@ -158,7 +158,7 @@ func TestCloseWaitsForSilentServerUntilLingerTimeout(t *testing.T) {
 	})
 }
 
-// If the server has not answered CONNECT yet, Close sends DISCONNECT and waits briefly for it to close.
+// If CONNACK has not arrived yet, Close sends DISCONNECT and waits briefly for the server to hang up.
 func TestCloseBeforeConnack(t *testing.T) {
 	check := func(t *testing.T, s *subject, accept func() *peer, code byte, ends bool) {
 		started := s.start(t)
@@ -181,7 +181,7 @@ func TestCloseBeforeConnack(t *testing.T) {
 		}
 	}
 	t.Run("server stays silent", func(t *testing.T) {
-		// In real time, the timeout could cut the link before DISCONNECT is written.
+		// Use a fake clock. With a real one, the timeout could cut the link before DISCONNECT is written.
 		synctest.Test(t, func(t *testing.T) {
 			s, peers := piped(t, paho.Connect{})
 			check(t, s, func() *peer { return <-peers }, packet.CodeSuccess, false)
@@ -194,7 +194,7 @@ func TestCloseBeforeConnack(t *testing.T) {
 	})
 }
 
-// If CONNACK races with Close, the client sends nothing but DISCONNECT, and each Up has its Down.
+// If CONNACK races with Close, the client sends only DISCONNECT, and a Down call follows each Up call.
 func TestCloseRacesWithConnack(t *testing.T) {
 	for range 50 {
 		srv := serve(t)

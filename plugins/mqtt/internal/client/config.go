@@ -20,7 +20,7 @@ import (
 
 // Config configures a [Client].
 type Config struct {
-	Addresses []Address // tried in turn
+	Addresses []Address // the broker's addresses, which are tried in turn
 	// TLS names the files that are read before each attempt.
 	TLS  credential.TLS
 	ALPN []string
@@ -66,8 +66,8 @@ type Limits struct {
 	Retain              bool
 	MaxPacket           uint32 // 0 means unlimited
 	Wildcards           bool
-	Identifiers         bool   // subscription identifiers
-	Shared              bool   // shared subscriptions
+	Identifiers         bool   // the broker supports subscription identifiers
+	Shared              bool   // the broker supports shared subscriptions
 	SessionExpiry       uint32 // seconds
 	ResponseInformation string // prefix for reply topics
 }
@@ -123,7 +123,7 @@ type times struct {
 	stable                    time.Duration // uptime after which the backoff resets
 	stall                     time.Duration // write timeout: how long the broker may go without accepting data
 	linger                    time.Duration // how long to wait for the broker to close after our DISCONNECT
-	abort                     time.Duration // like linger, but during the handshake or after a write error
+	abort                     time.Duration // replaces linger during the handshake and after a write error
 	readPause                 time.Duration // time between the reads of a busy connection
 }
 

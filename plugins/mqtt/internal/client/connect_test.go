@@ -124,7 +124,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// fatalDisconnects maps the DISCONNECT reason codes that stop all reconnects to their fault codes.
+// fatalDisconnects lists the DISCONNECT reason codes after which the client gives up, each with its fault code.
 var fatalDisconnects = map[byte]core.FaultCode{
 	0x8E: core.FaultConflict,
 	0x9E: core.FaultUnsupported, 0xA1: core.FaultUnsupported, 0xA2: core.FaultUnsupported,
@@ -214,7 +214,7 @@ func TestStartFailsIfServerIsNotMQTT5(t *testing.T) {
 	}
 }
 
-// After one successful connection, a wrong protocol may be temporary, as when a load balancer answers.
+// Once the client has connected, it retries after a non-MQTT response, which a load balancer may have sent.
 func TestReconnectSurvivesWrongProtocol(t *testing.T) {
 	srv := serve(t)
 	s := newSubject(t, Config{Addresses: []Address{srv.address()}})

@@ -20,9 +20,9 @@ import (
 
 // socket is an open connection to the broker.
 type socket struct {
-	stream net.Conn        // carries MQTT, possibly over TLS and WebSocket
-	tcp    net.Conn        // the TCP connection under stream
-	raw    syscall.RawConn // the socket of tcp; nil for in-memory connections
+	stream net.Conn        // the MQTT byte stream, possibly over TLS and WebSocket
+	tcp    net.Conn        // the underlying TCP connection
+	raw    syscall.RawConn // the raw TCP socket; nil for in-memory connections
 }
 
 // close closes the TCP connection first, so that no TLS or WebSocket closing handshake can block.
@@ -64,7 +64,7 @@ func (c *Client) dialTCP(ctx context.Context) (net.Conn, error) {
 	if c.config.Dial != nil {
 		return c.config.Dial(ctx)
 	}
-	// Detects an unreachable machine within 30s, whatever keep_alive is.
+	// TCP keep-alive detects an unreachable machine within 30s, regardless of the keep_alive setting.
 	d := net.Dialer{KeepAliveConfig: deadpeer.KeepAlive()}
 	conn, err := d.DialContext(ctx, "tcp", c.address.hostPort())
 	if err == nil && conn.LocalAddr().String() == conn.RemoteAddr().String() {
@@ -84,8 +84,8 @@ func rawOf(conn net.Conn) syscall.RawConn {
 	return nil
 }
 
-// limitUnsent stops the kernel from buffering megabytes that it cannot send yet. On a slow link,
-// a ping or a write would time out behind them. Data in flight is not limited.
+// limitUnsent stops the kernel from buffering megabytes that it cannot send yet. On a slow link, a ping or
+// a write would time out waiting for that data to drain. Data in flight is not limited.
 func limitUnsent(socket syscall.RawConn) {
 	_ = socket.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, writeChunk)

@@ -30,7 +30,7 @@ func (*scriptedConn) SetReadDeadline(time.Time) error  { return nil }
 func (*scriptedConn) SetWriteDeadline(time.Time) error { return nil }
 
 // FuzzServer feeds the client arbitrary server output. The connection must end with an error, and
-// each Up call must have its Down.
+// a Down call must follow each Up call.
 func FuzzServer(f *testing.F) {
 	for _, s := range []string{connack + publish + publish[:3], resumed + pingresp, refusal(0x87), connack + disconnectPacket(0x8E),
 		"HTTP/1.1 400 Bad Request\r\n", "\x20\x02\x00\x01", connack + connack, connack + "\x30\xff\xff\xff\x7f", "\x20\x06\x00\x00\x03\x13\x00\x01" + publish} {

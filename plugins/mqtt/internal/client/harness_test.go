@@ -189,8 +189,8 @@ func (s *server) accept() *peer {
 	return peerOf(s.t, nc)
 }
 
-// expectNoConnection fails the test if the client has connected. Connections are accepted in order,
-// so it dials the server itself and checks that its own connection comes first.
+// expectNoConnection fails the test if the client has connected. It opens a probe connection and checks
+// that the server accepts the probe first, since connections are accepted in order.
 func (s *server) expectNoConnection() {
 	s.t.Helper()
 	own, err := net.Dial("tcp", s.ln.Addr().String())
@@ -296,7 +296,7 @@ func expectFault(t *testing.T, err error, code core.FaultCode, words ...string) 
 
 var puback = packet.Ack{Type: packets.PUBACK, ID: 1}
 
-// outgoing returns a QoS 0 message for the topic n.
+// outgoing returns a QoS 0 message for the topic "n".
 func outgoing(payload []byte) *packets.Publish {
 	return &packets.Publish{Topic: "n", Payload: payload, Properties: &packets.Properties{}}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Link is one connection. Its methods are safe for concurrent use and never wait
-// for the network. Those that send report false once the link is closing.
+// for the network. The methods that send packets report false once the link is closing.
 type Link struct {
 	number  uint64
 	request *paho.Connect
@@ -35,9 +35,9 @@ type Link struct {
 	ready   chan struct{} // closed when Handler.Up has returned
 	closed  chan struct{} // closed when the socket is closed
 	once    sync.Once
-	cause   atomic.Pointer[error] // why the link ended; the first cause wins
+	cause   atomic.Pointer[error] // the first error that ended the link
 	pahoErr chan error
-	aborted atomic.Bool // further input is ignored
+	aborted atomic.Bool // the link was aborted, so further input is ignored
 	writing sync.WaitGroup
 }
 
@@ -61,8 +61,8 @@ func (l *Link) Present() bool { return l.present }
 // Server returns the broker's limits.
 func (l *Link) Server() Limits { return l.limits }
 
-// Publish buffers p until the next Flush. mark is the packet's end offset in the output: the operating
-// system has the whole packet once [Link.Written] reaches it. Calls must not overlap.
+// Publish buffers p until the next Flush. It returns the offset at which the packet ends in the output. The
+// operating system has the whole packet once [Link.Written] reaches that offset. Calls must not overlap.
 func (l *Link) Publish(p *packets.Publish) (mark uint64, ok bool) {
 	before := l.out.publishEnd.Load()
 	_, err := l.paho.PublishWithOptions(noWait, paho.PublishFromPacketPublish(p), paho.PublishOptions{Method: paho.PublishMethod_AsyncSend})
@@ -73,7 +73,7 @@ func (l *Link) Publish(p *packets.Publish) (mark uint64, ok bool) {
 	return mark, mark > before
 }
 
-// Ack buffers a until the next Flush.
+// Ack buffers an ack packet until the next Flush.
 func (l *Link) Ack(a packet.Ack) bool {
 	_, _ = a.Packet().WriteTo(l.out) // the writer never fails
 	return !l.out.closing.Load()
@@ -110,7 +110,7 @@ func (l *Link) Waiting() int { return l.out.buffered() }
 
 // handshake sends CONNECT and waits for CONNACK, or until the link is cut.
 func (l *Link) handshake() error {
-	// Without this, Paho pings immediately after connecting.
+	// Record a sent packet, or Paho would ping immediately after connecting.
 	l.pinger.PacketSent()
 	l.pinger.PacketReceived()
 	connack, err := l.paho.Connect(context.Background(), l.request)

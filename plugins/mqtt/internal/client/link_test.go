@@ -208,7 +208,7 @@ func TestStalledWriteReportsWhichPublishesWereSent(t *testing.T) {
 		first, _ := l.Publish(outgoing([]byte("first")))
 		second, _ := l.Publish(outgoing([]byte("second")))
 		l.Flush()
-		io.CopyN(io.Discard, p.nc, 12) // the first packet, and one byte of the second
+		io.CopyN(io.Discard, p.nc, 12) // read the first packet and one byte of the second
 		if err := <-s.downs; !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the link ended with %v", err)
 		}

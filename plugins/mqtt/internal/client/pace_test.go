@@ -26,7 +26,7 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 			l := &Link{in: new(reader), out: newWriter(nil), socket: socket{stream: tcp, tcp: tcp}}
 			s, start := source{link: l, pacer: coalesce.Pacer{Pause: pause}}, time.Now()
 			s.pacer.Record(1, start.Add(-time.Second))
-			s.pacer.Record(1, start) // with a one-minute pause, two reads a second apart make the connection count as busy
+			s.pacer.Record(1, start) // two reads a second apart count as a busy connection, since the pause is a minute
 			change(l)
 			s.pace()
 			if time.Since(start) >= pause {

@@ -37,7 +37,7 @@ func newPaho(l *Link) *paho.Client {
 		Conn:              pahoConn{Conn: l.socket.stream, Locker: l.out, link: l},
 		Session:           m,
 		PingHandler:       l.pinger,
-		PacketTimeout:     time.Hour, // Client.connect has its own timeout
+		PacketTimeout:     time.Hour, // effectively none, because Client.connect has its own timeout
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){m.receiveQoS0},
 		OnClientError: func(err error) {
 			monitor.TrySend(l.pahoErr, err)
@@ -81,7 +81,7 @@ func (m sessionManager) PacketReceived(p *packets.ControlPacket, _ chan<- *packe
 	return nil
 }
 
-// receiveQoS0 runs on Paho's router goroutine.
+// receiveQoS0 passes a QoS 0 message to the Handler. It runs on Paho's router goroutine.
 func (m sessionManager) receiveQoS0(r paho.PublishReceived) (bool, error) {
 	defer m.link.in.routing.Done()
 	m.dispatch(r.Packet.Packet())

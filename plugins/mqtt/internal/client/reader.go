@@ -26,7 +26,7 @@ const (
 	maxUnsent = 80 << 20
 	// smallRead is the size in bytes below which a read cannot have been a full TCP segment, on any network.
 	smallRead = 1200
-	// yieldEvery is the number of QoS 0 messages between yields: a quarter of the host's largest default window.
+	// yieldEvery is how many QoS 0 messages are read between pauses. It is 1/4 of the host's largest default window.
 	yieldEvery = 256
 )
 
@@ -35,14 +35,14 @@ type reader struct {
 	link      *Link
 	buffer    *bufio.Reader
 	limit     int
-	unread    []byte // the rest of the current packet
+	unread    []byte // the part of the current packet that Paho has not read yet
 	connected bool   // CONNACK has been read
 
 	// routing counts the QoS 0 messages that are queued in Paho's router.
 	routing sync.WaitGroup
 	qos0    uint64 // the number of QoS 0 messages read so far
-	// identifiers is set if the current PUBLISH has subscription identifiers that
-	// Paho drops. It changes only while the router is idle.
+	// identifiers holds the current PUBLISH's subscription identifiers if Paho would drop some of them.
+	// It changes only while Paho's router is idle.
 	identifiers []uint32
 }
 
@@ -130,8 +130,8 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 	return checked, nil
 }
 
-// yield lets the queued messages reach the host. On one core, Paho's goroutines would otherwise
-// keep the processor until the QoS 0 queue overflows.
+// yield pauses reading so that queued messages can reach the host. On one core, Paho's goroutines would
+// otherwise keep the processor until the QoS 0 queue overflows.
 func (r *reader) yield() {
 	r.routing.Wait()
 	runtime.Gosched()
@@ -170,7 +170,7 @@ func (r *reader) fail(err error) error {
 	return err
 }
 
-// checkConnack returns an error for a refusal, and for values that Paho mishandles.
+// checkConnack returns an error if the CONNACK refuses the connection, or has values that Paho mishandles.
 func checkConnack(f packet.Frame, cleanStart bool) error {
 	if len(f.Body()) == 2 {
 		return &packet.ProtocolError{Code: packet.CodeVersion, Type: packets.CONNACK, Reason: "MQTT 3.1.1 or older"}
@@ -188,7 +188,7 @@ func checkConnack(f packet.Frame, cleanStart bool) error {
 		reason = "session resumed after a clean start"
 	case valueOr(props.ReceiveMaximum, 1) == 0:
 		reason = "receive maximum 0"
-	case props.AuthMethod != "": // Paho would panic
+	case props.AuthMethod != "": // Paho would panic on an unrequested authentication method
 		reason = "unrequested authentication method"
 	default:
 		return nil
@@ -196,8 +196,8 @@ func checkConnack(f packet.Frame, cleanStart bool) error {
 	return &packet.ProtocolError{Code: packet.CodeProtocolError, Type: packets.CONNACK, Reason: reason}
 }
 
-// disconnectError decodes a DISCONNECT. Paho rejects the valid empty form, and one
-// that arrives in place of CONNACK.
+// disconnectError converts a DISCONNECT to an error. Paho's client would reject an empty DISCONNECT, which
+// is valid, and a DISCONNECT that arrives in place of CONNACK.
 func disconnectError(f packet.Frame) error {
 	d := packets.Disconnect{Properties: new(packets.Properties)}
 	if len(f.Body()) > 0 {
@@ -213,7 +213,7 @@ type source struct {
 	link  *Link
 	pacer coalesce.Pacer
 	last  int    // size of the previous read
-	other uint64 // a counter that changes whenever we publish or receive a QoS 0 message; see pace
+	other uint64 // QoS 0 messages read plus the last PUBLISH's end offset; a change suspends the pauses
 }
 
 func (s *source) Read(b []byte) (n int, err error) {
@@ -228,15 +228,15 @@ func (s *source) Read(b []byte) (n int, err error) {
 	s.last, err = l.socket.stream.Read(b)
 	if s.last > 0 {
 		s.pacer.Record(s.last, time.Now())
-		// Any data shows that the broker is alive. PINGRESP may be behind a backlog.
+		// Treat any data as a ping response, because the real PINGRESP may be stuck behind a backlog.
 		l.pinger.PingResp()
 	}
 	return s.last, err
 }
 
-// pace pauses between reads, but only on a plain TCP connection that does nothing but receive QoS 1 and 2.
-// A pause would delay the responses to publishes and requests, and the pacer could not detect that among
-// other traffic. TLS and WebSocket are excluded because they return only one record per read.
+// pace pauses between reads, but only on a plain TCP connection that just receives QoS 1 and 2 messages.
+// If the connection also publishes, a pause would delay acks and replies without the pacer noticing.
+// TLS and WebSocket are excluded because they return only one record per read.
 func (s *source) pace() {
 	l := s.link
 	if other := l.in.qos0 + l.out.publishEnd.Load(); other != s.other || l.socket.stream != l.socket.tcp {

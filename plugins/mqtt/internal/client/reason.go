@@ -91,7 +91,7 @@ var unreachableAdvice = advice{core.FaultUnavailable, "url", "check that the bro
 // backend may be down, or a load balancer may answer for an absent broker.
 func (c *Client) diagnose(err error) *core.Fault {
 	connected := c.links > 0
-	if is[*core.Fault](err) { // from a TLS or password file
+	if is[*core.Fault](err) { // the fault comes from reading a TLS or password file
 		f := fault.Wrap(c.name(), err)
 		f.Transient = connected
 		return f
@@ -119,7 +119,7 @@ func (a advice) fault(message string) *core.Fault {
 	return &core.Fault{Code: a.code, Message: message, Diagnostics: []core.Diagnostic{{Path: a.setting, Fix: a.fix}}}
 }
 
-// retryable reports whether a later attempt may succeed. connected is true if an earlier one did.
+// retryable reports whether a later attempt may succeed. The argument is true if the client has connected before.
 func (e *ReasonError) retryable(connected bool) bool {
 	switch e.Code {
 	case packet.CodeTakenOver, packet.CodeSharedUnsupported, packet.CodeIdentifiersUnsupported, packet.CodeWildcardsUnsupported:
@@ -132,7 +132,7 @@ func (e *ReasonError) retryable(connected bool) bool {
 	return connected || e.Packet == packets.DISCONNECT
 }
 
-// tlsAdvice returns the zero advice unless a TLS setting or certificate explains err.
+// tlsAdvice returns advice if a TLS setting or certificate explains err, and the zero value otherwise.
 func tlsAdvice(err error) advice {
 	switch {
 	case is[x509.HostnameError](err):

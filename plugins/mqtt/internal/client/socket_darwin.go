@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// quickAck is not available on macOS.
+// quickAck does nothing, because macOS cannot send a TCP ack on demand.
 func quickAck(syscall.RawConn) {}
 
 // setUserTimeout drops the connection if sent data stays unacknowledged for limit.

@@ -13,7 +13,7 @@ func TestSocketOptions(t *testing.T) {
 	srv := serve(t)
 	_, l, _ := startConnected(t, srv, Config{})
 	want := map[int]int{unix.TCP_USER_TIMEOUT: 30_000, unix.TCP_KEEPIDLE: 15, unix.TCP_KEEPINTVL: 5, unix.TCP_KEEPCNT: 3, unix.TCP_NODELAY: 1}
-	want[unix.TCP_NOTSENT_LOWAT] = writeChunk // otherwise pings time out in a slow link's send buffer
+	want[unix.TCP_NOTSENT_LOWAT] = writeChunk // without this option, pings would time out in a slow link's send buffer
 	err := l.socket.raw.Control(func(fd uintptr) {
 		for option, w := range want {
 			if got, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option); err != nil || got != w {

@@ -91,7 +91,7 @@ func TestTLS(t *testing.T) {
 	for name, c := range map[string]struct {
 		server *tls.Config
 		files  credential.TLS
-		code   core.FaultCode // 0 means that the client connects
+		code   core.FaultCode // the expected fault code, or 0 if the client must connect
 		words  []string
 	}{
 		"own authority":                         {server: serverConfig(good), files: credential.TLS{CA: caFile}},

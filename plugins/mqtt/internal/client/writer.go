@@ -33,10 +33,10 @@ type writer struct {
 	pending []byte
 	start   int // offset of the current packet in pending
 
-	closing atomic.Bool // further packets are discarded
-	// Offsets in the output stream.
+	closing atomic.Bool // the link is closing, so further packets are discarded
+	// queued and written count the bytes buffered and the bytes written since the link began.
 	queued, written atomic.Uint64
-	publishEnd      atomic.Uint64 // the end of the latest PUBLISH
+	publishEnd      atomic.Uint64 // the output offset at which the latest PUBLISH ends
 }
 
 func newWriter(will *paho.WillProperties) *writer {
@@ -72,7 +72,7 @@ func (w *writer) Unlock() {
 	switch f.Type() {
 	case packets.PUBLISH:
 		w.publishEnd.Store(end)
-	case packets.PUBACK, packets.PUBREC, packets.PUBREL, packets.PUBCOMP: // flushed in batches, like PUBLISH
+	case packets.PUBACK, packets.PUBREC, packets.PUBREL, packets.PUBCOMP: // acks, like publishes, wait for Flush
 	default:
 		if f.Type() == packets.DISCONNECT {
 			w.closing.Store(true)
@@ -86,7 +86,7 @@ func (w *writer) flush() {
 }
 
 func (w *writer) buffered() int {
-	written := w.written.Load() // load this before queued, so that the result is never negative
+	written := w.written.Load() // load w.written before w.queued, so that the difference is never negative
 	return int(w.queued.Load() - written)
 }
 

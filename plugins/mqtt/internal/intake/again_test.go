@@ -50,7 +50,7 @@ func TestResendReachesEveryReceiver(t *testing.T) {
 	s := q1(7, "a", "m", "x", "y", "z")
 	b.send(s)
 	x.release(x.one())
-	dy := y.one() // z's delivery is still queued
+	dy := y.one() // z receives nothing yet, so its delivery stays queued
 	b.send(s.resent())
 	_, voids := y.receive(pluginapi.Room{})
 	want(t, "voids", voids, []pluginapi.Void{{Handles: []any{dy.handle}, Returns: true}}, sameHandles)
@@ -162,7 +162,7 @@ func TestReceiveWhileDisconnected(t *testing.T) {
 	want(t, "deliveries", texts(rc.all()), []string{"a 1"})
 }
 
-// If the session is lost before the host has read a void, that void no longer promises a redelivery.
+// If the session is lost before the host has read a Void, the Void is changed to announce no redelivery.
 func TestVoidIsCorrected(t *testing.T) {
 	b := newFixture(t)
 	rc := b.open("a", 1)

@@ -44,7 +44,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 		in.spill(&it)
 	}
 	if it.spilled != nil {
-		defer in.store.release(it.spilled) // by then, each route holds its own reference
+		defer in.store.release(it.spilled) // each route takes its own reference before this function returns
 	}
 
 	in.mu.Lock()
@@ -66,7 +66,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 	if len(routes) == 0 {
 		in.warnings.count(unmatched, p.Topic)
 		if e != nil {
-			in.ack(e) // ack it, or it would keep its receive-maximum slot forever
+			in.ack(e) // ack the unmatched message, or it would keep its receive-maximum slot forever
 		}
 	}
 	for _, rt := range routes {
@@ -98,8 +98,8 @@ func (in *Intake) Pubrel(l Link, id uint16) {
 	in.complete(e)
 }
 
-// hash distinguishes a redelivery from a new message that reuses the packet
-// identifier. It covers user properties, since a retry copy differs only in those.
+// hash returns a hash of p, which distinguishes a redelivery from a new message that reuses the packet
+// identifier. It covers user properties, since a retry copy differs from its original only in those.
 func (in *Intake) hash(p *packets.Publish) uint64 {
 	const prime = 31
 	h := maphash.String(in.seed, p.Topic)*prime + maphash.Bytes(in.seed, p.Payload)
@@ -109,7 +109,7 @@ func (in *Intake) hash(p *packets.Publish) uint64 {
 	return h
 }
 
-// admit returns a new entry for p, or nil if p repeats a message that we have.
+// admit returns a new entry for p, or nil if p is a retransmission of a message that is already tracked.
 func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	if old := in.ids[p.PacketID]; old != nil {
 		sameLink, same := old.link == in.number, old.hash == hash && old.qos == p.QoS
@@ -120,7 +120,7 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 		case sameLink && in.reused(old, resent):
 			return in.follow(old, &entry{id: p.PacketID, qos: p.QoS, hash: hash})
 		case old.state == stateReceived:
-			repeat = same // if it differs, the broker discarded the old message while we were disconnected
+			repeat = same // different content means that the broker discarded the old message during the disconnect
 		case sameLink: // section 4.4 forbids a resend on the same link, but some brokers do it
 			repeat = !old.released
 		default:
@@ -143,8 +143,8 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	return e, nil
 }
 
-// reused reports whether a packet that has old's identifier, on the same link, is a different message.
-// resent is true if the packet looks like a retransmission of old.
+// reused reports whether a packet is a new message, although an earlier entry on the same link has its
+// identifier. The resent argument is true if the packet looks like a retransmission of that entry.
 //
 // Mosquitto cycles through the identifiers without skipping those in use. That is common once it exceeds
 // the receive maximum, and then even an identical message must count as a new one.
@@ -152,8 +152,8 @@ func (in *Intake) reused(old *entry, resent bool) bool {
 	return in.overrun || len(old.followers) > 0 || !resent
 }
 
-// follow queues e after the entries with the same packet identifier. It is delivered as usual, but
-// acked after them, because the broker applies an ack to the oldest.
+// follow queues e after the other entries with the same packet identifier. The message is delivered as
+// usual. It is acked last, because the broker applies each ack to the oldest message with that identifier.
 func (in *Intake) follow(first, e *entry) (*entry, error) {
 	if in.followers == maxFollowers {
 		return nil, &packet.ProtocolError{

@@ -27,7 +27,7 @@ const (
 // The backlog acts as an extension of the socket's buffer: its messages are not tracked in Intake.ids
 // yet, and they are dropped when their link ends.
 type backlog struct {
-	// While full is true, new messages go to spool. Setting it requires both mu and Intake.mu.
+	// full is true while new messages go to the spool file. Setting it requires both mu and Intake.mu.
 	full atomic.Bool
 
 	// mu keeps arrivals in order. It is locked before Intake.mu.

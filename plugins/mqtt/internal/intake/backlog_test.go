@@ -38,7 +38,7 @@ func overrun(t *testing.T, s intake.Session) (*fixture, *receiver) {
 	return b, rc
 }
 
-// skip takes n deliveries without copying them.
+// skip receives and discards n deliveries.
 func (r *receiver) skip(n int) {
 	r.t.Helper()
 	for range n {
@@ -139,14 +139,14 @@ func TestMessageThatReusesAnIdentifierBeforePUBRELIsDelivered(t *testing.T) {
 	want(t, "final state", b.in.State(), intake.State{})
 }
 
-// The model is Mosquitto 2.0.11: it sends its whole queue with few identifiers, and
+// The test simulates Mosquitto 2.0.11, which reuses packet identifiers as it sends its whole queue, and
 // applies each ack to the oldest message with that identifier.
 func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum, c.OrderedAcks = 1, rapid.Bool().Draw(r, "ordered") })
 		rc := b.open("a", 2)
 		b.up(intake.Session{})
-		var queue []serverPacket // the broker's queue; release marks messages that await PUBCOMP
+		var queue []serverPacket // the broker's queue; the release field is set on messages that await PUBCOMP
 		var held []delivery
 		handled := map[string]bool{}
 		for i := range 12 {

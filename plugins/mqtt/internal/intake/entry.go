@@ -9,14 +9,14 @@ type entry struct {
 	id       uint16
 	qos      byte
 	state    state
-	released bool   // a receiver gave it up, so it must not be acked
-	ordered  bool   // a receiver with KeepOrder has acked it
-	link     uint64 // the link that it last arrived on
+	released bool   // a receiver released its delivery, so the packet must not be acked
+	ordered  bool   // a receiver with KeepOrder has acked its delivery
+	link     uint64 // the number of the link on which the packet last arrived
 	hash     uint64
 	handles  []*handle // the deliveries of this packet that are still unsettled
 
-	// A broker may reuse a packet identifier that is in use. Intake.ids holds only the oldest such entry,
-	// and followers lists the later ones, which all arrived on the same link.
+	// followers lists the later entries with the same packet identifier, which a broker may reuse while it is
+	// still in use. They all arrived on the same link. Intake.ids holds only the oldest entry.
 	followers []*entry
 	follows   bool // an older entry still has the same packet identifier, so this one's ack must wait
 }
@@ -26,13 +26,13 @@ type state uint8
 const (
 	stateUnsettled state = iota // queued or in flight
 	stateSettled                // all receivers have acked, but the ack is not sent yet
-	stateReceived               // PUBREC is sent and PUBREL is due
+	stateReceived               // PUBREC was sent, and the broker's PUBREL has not arrived
 )
 
 // handle is one subscription's delivery of a packet.
 type handle struct {
 	serial   uint64 // the message's serial number, which is also in its carry
-	entry    *entry // nil unless fate is fateQueued or fateHanded
+	entry    *entry // the delivered packet; nil unless fate is fateQueued or fateHanded
 	receiver *Receiver
 	fate     fate
 }
@@ -40,12 +40,12 @@ type handle struct {
 type fate uint8
 
 const (
-	fateQueued  fate = iota // in an inbox
+	fateQueued  fate = iota // waiting in a queue
 	fateHanded              // in flight at the host
 	fateOver                // acked, released or replaced by a redelivery
-	fateReturns             // void, and the broker will redeliver it
-	fateGone                // void, and the broker has forgotten it
-	fateOrphan              // still in an inbox, but the broker has forgotten it
+	fateReturns             // the delivery is invalid, and the broker will redeliver the message
+	fateGone                // the delivery is invalid, and the broker no longer has the message
+	fateOrphan              // still waiting in a queue, but the broker no longer has the message
 )
 
 func (e *entry) newHandle(rc *Receiver, serial uint64) *handle {

@@ -21,10 +21,10 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// ampleRoom is enough room for any batch.
+// ampleRoom is enough credit for any batch.
 var ampleRoom = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
 
-// link records the acks that are sent on it.
+// link is a fake connection that records the acks sent on it.
 type link struct {
 	number uint64
 
@@ -74,7 +74,7 @@ func (l *link) abortCode() byte {
 	return l.code
 }
 
-// fixture is an intake for which the test plays the server.
+// fixture holds an Intake under test. The test acts as the MQTT server.
 type fixture struct {
 	t     testing.TB
 	in    *intake.Intake
@@ -100,7 +100,7 @@ func newFixture(t testing.TB, change ...func(*intake.Config)) *fixture {
 	return b
 }
 
-// route returns the route for a filter, with a subscription identifier derived from its wire form.
+// route returns the route for a filter. The subscription identifier is derived from the filter's text.
 func (b *fixture) route(wire string, qos byte) *intake.Route {
 	filter := wire
 	if rest, ok := strings.CutPrefix(wire, "$share/"); ok {
@@ -170,7 +170,7 @@ func (l *link) take() (list []string) {
 	return list
 }
 
-// receiver is a subscription for which the test plays the host.
+// receiver wraps a Receiver under test. The test acts as the host.
 type receiver struct {
 	*intake.Receiver
 	t testing.TB

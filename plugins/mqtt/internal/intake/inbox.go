@@ -11,13 +11,13 @@ import (
 
 // item is a queued message.
 type item struct {
-	publish  *packets.Publish      // nil if the packet was spilled to disk
+	publish  *packets.Publish      // the packet; nil if it was spilled to disk
 	spilled  *blob                 // the packet on disk, or nil
-	name     unique.Handle[string] // the start of the topic, if spilled
-	handle   *handle               // nil if the message has no ack
-	volatile bool                  // counted in Intake.volatile
-	excess   bool                  // counted in Intake.excess
-	resident bool                  // counted in Config.Resident
+	name     unique.Handle[string] // the start of the topic name; set only if the packet was spilled
+	handle   *handle               // the delivery's ack state; nil if the message needs no ack
+	volatile bool                  // the message counts against the QoS 0 limits (Intake.volatile)
+	excess   bool                  // the message arrived beyond the receive maximum, and counts in Intake.excess
+	resident bool                  // the packet counts against the memory limit (Config.Resident)
 	deadline int64                 // expiry in Unix milliseconds, or 0
 	serial   uint64
 	size     int
@@ -25,7 +25,7 @@ type item struct {
 
 func (it *item) memory() int64 { return int64(it.size) + itemOverhead }
 
-// topic returns enough of the topic for a warning.
+// topic returns the message's topic for a warning. The topic of a spilled message may be truncated.
 func (it *item) topic() string {
 	if it.spilled != nil {
 		return it.name.Value()
@@ -65,7 +65,7 @@ func (b *inbox) drain() []item {
 	return items
 }
 
-// moveTo hands all items to another inbox and its receiver, if it has one.
+// moveTo moves all items to another inbox. owner is that inbox's receiver, and may be nil.
 func (b *inbox) moveTo(to *inbox, owner *Receiver) {
 	for _, it := range b.drain() {
 		if it.handle != nil {
@@ -75,7 +75,7 @@ func (b *inbox) moveTo(to *inbox, owner *Receiver) {
 	}
 }
 
-// reserve counts a message without an ack against the QoS 0 limits. It reports false if it must be dropped.
+// reserve counts a message that needs no ack against the QoS 0 limits. It reports false if there is no room.
 func (in *Intake) reserve(it *item) bool {
 	next := usage{in.volatile.messages + 1, in.volatile.bytes + int64(it.size)}
 	tooMany := in.c.QoS0Messages > 0 && next.messages > in.c.QoS0Messages
@@ -111,7 +111,7 @@ func (in *Intake) discard(it *item) {
 	}
 }
 
-// dropOldest drops the oldest message without an ack. There must be one.
+// dropOldest drops the oldest message that needs no ack. The inbox must contain such a message.
 func (in *Intake) dropOldest(b *inbox) {
 	it := b.remove(slices.IndexFunc(b.items, func(it item) bool { return it.volatile }))
 	in.discard(&it)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package intake is the receiving half of an MQTT session. It routes each PUBLISH
-// to its subscriptions, acks it when all of them have, and tracks unacked messages
-// across reconnects.
+// Package intake is the receiving half of an MQTT session. It routes each PUBLISH to its
+// subscriptions, and acks the packet once they have all acked their deliveries. It also tracks
+// unacked messages across reconnects.
 //
 // One mutex guards an [Intake] with its routes and receivers, except for its backlog
 // and its store. Unexported methods expect it to be held, unless they lock it themselves.
@@ -41,7 +41,7 @@ type Config struct {
 	Instance       carry.Instance
 	ReceiveMaximum int
 	OrderedAcks    bool // hold each ack until all earlier messages are acked
-	// QoS0Messages and QoS0Bytes bound the queued messages that have no ack.
+	// QoS0Messages and QoS0Bytes limit the queued messages that need no ack.
 	QoS0Messages int
 	QoS0Bytes    int64
 	// Resident counts the bytes of queued QoS 1 and 2 packets in memory. Intakes with the
@@ -57,7 +57,7 @@ type Intake struct {
 	store   store
 
 	mu         sync.Mutex
-	live       Link   // nil while disconnected
+	live       Link   // the current link; nil while disconnected
 	number     uint64 // the number of the latest link
 	persistent bool   // the session outlives this process
 	unflushed  bool   // the live link has buffered acks
@@ -65,21 +65,21 @@ type Intake struct {
 	closed     bool
 
 	ids       map[uint16]*entry
-	followers int                 // the number of entries that wait behind an older one with the same packet identifier
-	order     []*entry            // with OrderedAcks: the live link's unacked packets, oldest first
+	followers int                 // the number of entries whose packet identifier an older entry still uses
+	order     []*entry            // the live link's unacked packets, oldest first; used only with OrderedAcks
 	flight    int                 // receive-maximum slots in use on the live link
 	overrun   bool                // the live link has exceeded the receive maximum
-	returns   map[uint64]struct{} // serials of the deliveries that the broker will redeliver; see Returns
+	returns   map[uint64]struct{} // the serial numbers of the messages that the broker will redeliver
 	serial    uint64              // the serial number of the latest message
 
 	routes  map[string]*Route
 	byID    map[uint32]*Route
 	byTopic topic.Table[*Route]
-	matched []*Route // scratch space for match
+	matched []*Route // the result slice of Intake.match, reused between calls
 
-	volatile  usage   // queued messages that have no ack
+	volatile  usage   // the number and size of the queued messages that need no ack
 	excess    int64   // size of queued messages that arrived beyond the receive maximum
-	discarded []*blob // messages on disk whose space unlock will free
+	discarded []*blob // discarded messages on disk; Intake.unlock frees their space
 	warnings  warnings
 }
 

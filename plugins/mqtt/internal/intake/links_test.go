@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// An ack made while disconnected is sent when the server redelivers the packet.
+// If the host acks while the link is down, the ack is saved and sent when the server redelivers the packet.
 func TestAckWhileDisconnected(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestAckWhileDisconnectedDoesNotSettleAnotherMessage(t *testing.T) {
 	}
 }
 
-// An ack that a dying link fails to write is also sent when the server redelivers the packet.
+// If the link dies before it writes an ack, the ack is sent when the server redelivers the packet.
 func TestAckThatWasNotWritten(t *testing.T) {
 	b := newFixture(t)
 	rc := b.open("a", 1)

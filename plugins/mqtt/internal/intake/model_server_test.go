@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// sendSome sends new messages in one read, and PUBRELs that are due.
+// sendSome makes the server send a few new messages and pending PUBRELs, all in one read.
 func (m *model) sendSome() {
 	var list []serverPacket
 	for range 1 + m.r.IntN(4) {
@@ -52,7 +52,7 @@ func (m *model) transmit(x *modelMessage, dup bool) serverPacket {
 		left = left || x.parts[w] == partReleased
 	}
 	here := x.link == m.link.number
-	switch { // decide whether the intake must treat it as a new message [MQTT-4.3.2-5]
+	switch { // decide whether the intake must treat x as a new message [MQTT-4.3.2-5]
 	case x.qos == 1 && (x.written || left || !here && !x.all(partAcked)), x.qos == 2 && left && !x.written:
 		x.parts = map[string]int{}
 		x.life++

@@ -28,12 +28,12 @@ type modelMessage struct {
 	id      uint16
 	wires   []string
 	parts   map[string]int
-	life    int             // how often a resend counted as a new message
+	life    int             // the number of resends that the intake must treat as a new message
 	runs    map[string]int  // the number of deliveries to each filter
-	excused map[string]bool // filters whose only receiver closed before it got the message
-	link    uint64          // the link that it was last sent on
-	arrived bool            // it has been sent on at least one link
-	written bool            // the intake has written its PUBACK or PUBREC
+	excused map[string]bool // filters whose only receiver closed before receiving the message
+	link    uint64          // the number of the link that last carried the message
+	arrived bool            // the server has sent the message at least once
+	written bool            // the intake has written the message's PUBACK or PUBREC
 	state   string          // the server's view: "sent", "received" (PUBREL is next), "over" (acked), "given up" or "lost"
 }
 
@@ -291,7 +291,7 @@ func (m *model) ackOne(i int) {
 	m.dropVoid(d)
 }
 
-// dropVoid processes the pending voids, but ignores one for d, which the host has just settled.
+// dropVoid processes the pending voids. It skips the void for d, because the host has just settled d.
 func (m *model) dropVoid(d *modelDelivery) {
 	b, _, _ := d.rc.Take(pluginapi.Room{})
 	for _, v := range b.Voids {

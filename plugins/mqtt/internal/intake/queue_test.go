@@ -20,7 +20,7 @@ func TestRoomIsObeyed(t *testing.T) {
 	b := newFixture(t)
 	rc := b.open("a", 0)
 	b.up(intake.Session{})
-	text := strings.Repeat("x", 993) // a packet of 1,000 bytes
+	text := strings.Repeat("x", 993) // this payload makes the packet 1,000 bytes long
 	for range 600 {
 		b.send(q0("a", text, "a"))
 	}
@@ -34,7 +34,7 @@ func TestRoomIsObeyed(t *testing.T) {
 		{pluginapi.Room{Messages: 3, Bytes: 1 << 20}, 3},
 		{pluginapi.Room{Messages: 100, Bytes: 1}, 1},
 		{pluginapi.Room{Messages: 100, Bytes: 2500}, 3},
-		{ampleRoom, 115}, // a batch is limited to about one frame of the plugin protocol
+		{ampleRoom, 115}, // a batch holds only about as much as one frame of the plugin protocol
 	} {
 		batch, _, err := rc.Take(tt.room)
 		if got := len(batch.Deliveries); err != nil || got != tt.want {
@@ -118,8 +118,8 @@ func TestUnopenedRouteKeepsNewestQoS0Messages(t *testing.T) {
 	want(t, "kept once it is open", len(rc.all()), intake.MaxUnopened+more)
 }
 
-// The server cannot resend messages of a lost session, so queued ones are still delivered. They have no
-// ack, and count against the QoS 0 queue limit.
+// The server cannot resend the messages of a lost session, so those in the queue are still delivered. They
+// need no ack, and count against the QoS 0 queue limit.
 func TestQueuedMessagesOfALostSessionAreDelivered(t *testing.T) {
 	b := newFixture(t, func(c *intake.Config) { c.QoS0Messages = 12 })
 	rc := b.open("a", 2)

@@ -30,15 +30,15 @@ const (
 
 // Receiver is the receiving and settling part of a [pluginapi.Subscription].
 type Receiver struct {
-	// KeepOrder means that the host keeps each key in order. Set it before the first Receive.
+	// KeepOrder means that the host handles messages with the same key in order. Set it before the first Receive.
 	KeepOrder bool
 
 	in    *Intake
 	route *Route
-	acks  bool // the granted QoS is above 0
+	acks  bool // deliveries need acks, because the granted QoS is above 0
 	wake  chan struct{}
 
-	// Reused between calls of Receive and of Settle.
+	// The slices below are reused between calls of Receive and Settle.
 	batch      []item
 	deliveries []pluginapi.Delivery
 	results    []pluginapi.Result
@@ -70,7 +70,7 @@ func (rc *Receiver) Receive(ctx context.Context, room pluginapi.Room) (pluginapi
 	return pluginapi.Batch{}, context.Cause(ctx)
 }
 
-// poll is Receive without waiting.
+// poll is like Receive, but does not wait.
 func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err error) {
 	rc.in.mu.Lock()
 	b.Voids, rc.voids = groupVoids(rc.voids), nil
@@ -140,7 +140,7 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 	}
 }
 
-// undecided reports whether h must wait for a reconnect, which decides if the broker redelivers it.
+// undecided reports whether h must stay queued until a reconnect shows whether the broker will redeliver it.
 func (in *Intake) undecided(h *handle) bool {
 	return h.queued() && h.entry.qos == 1 && (in.live == nil || h.entry.link != in.number)
 }

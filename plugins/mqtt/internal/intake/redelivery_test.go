@@ -52,7 +52,7 @@ func TestAcksFromAnEarlierLinkAreNotSent(t *testing.T) {
 	want(t, "voids", n, 3)
 }
 
-// As long as the process and the session survive, a QoS 2 message is handled once wherever the link is cut.
+// If the process and the session survive, a QoS 2 message is handled once, no matter when the link is cut.
 func TestQoS2IsHandledOnceWhereverTheLinkIsCut(t *testing.T) {
 	s := q2(7, "a", "x", "a")
 	cuts := []string{"queued", "in flight", "acked while disconnected", "acked before the redelivery", "PUBREC", "PUBREL"}

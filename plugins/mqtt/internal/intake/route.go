@@ -13,20 +13,20 @@ import (
 const (
 	// maxUnopened is how many QoS 0 messages a route keeps before its first Open.
 	maxUnopened = 1024
-	// maxLag is how far a receiver may fall behind its peers before it loses its turn.
+	// maxLag is how many more messages a receiver may have queued than the idlest one before it is skipped.
 	maxLag = 64
 )
 
 // Filter is a subscription at the broker.
 type Filter struct {
-	Wire       string // as sent in SUBSCRIBE, including any $share prefix
-	Filter     string // without the $share prefix
+	Wire       string // the filter as sent in SUBSCRIBE, including any $share prefix
+	Filter     string // the filter without the $share prefix
 	Identifier uint32
 	QoS        byte
 }
 
-// Route distributes one filter's messages among its receivers, round-robin. QoS 1
-// and 2 messages wait unacked while it has none.
+// Route distributes one filter's messages among its receivers, round-robin. While the route has no
+// receivers, QoS 1 and 2 messages wait in it unacked.
 type Route struct {
 	in      *Intake
 	filter  Filter
@@ -123,8 +123,8 @@ func (rt *Route) next() *Receiver {
 	return rc
 }
 
-// match finds a message's routes by subscription identifier. It falls back to the topic, because the
-// message may come through an earlier process's subscription whose filter has since changed.
+// match finds a message's routes by subscription identifier, or by topic if the identifier is unknown. That
+// happens when an earlier process left a subscription with a different filter in the session.
 func (in *Intake) match(name string, identifiers []uint32) []*Route {
 	routes := in.matched[:0]
 	for _, id := range identifiers {

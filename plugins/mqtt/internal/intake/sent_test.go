@@ -25,8 +25,8 @@ type serverPacket struct {
 	id      uint16
 	dup     bool
 	retain  bool
-	filters []string // the matching filters, in wire form
-	expiry  uint32   // in seconds; 0 means no expiry
+	filters []string // the matching filters, as written in SUBSCRIBE
+	expiry  uint32   // the message expiry in seconds, or 0 for none
 	count   string   // the retry count header; "" omits it
 	release bool     // send a PUBREL for id instead of a PUBLISH
 }

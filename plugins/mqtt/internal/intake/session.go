@@ -42,7 +42,7 @@ func (in *Intake) Up(l Link, s Session) {
 		case e.state == stateUnsettled && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
 		case e.ordered && e.qos == 1:
-			// The PUBACK of an earlier message may be lost. Redeliver this one too, so that the key stays in order.
+			// An earlier message's PUBACK may have been lost. Deliver this message again too, to keep the order.
 			in.void(e, fateReturns)
 		default:
 			in.voidFollowers(e, fateReturns)
@@ -83,8 +83,8 @@ func (in *Intake) Fail(f *core.Fault) {
 	in.prune()
 }
 
-// Returns reports whether the broker redelivers a message on the current link, in
-// which case a copy of it would be a duplicate.
+// Returns reports whether the broker will redeliver the message that c describes on the current link.
+// If so, a retry copy of that message would be a duplicate.
 func (in *Intake) Returns(c *carry.Carry) bool {
 	in.mu.Lock()
 	defer in.unlock()

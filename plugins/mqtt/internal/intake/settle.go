@@ -37,7 +37,7 @@ func (rc *Receiver) apply(v *pluginapi.Verdict) pluginapi.ResultStatus {
 		rc.in.settle(h)
 		return pluginapi.ResultDone
 	case h.fate == fateGone:
-		// ResultStale would make the host expect a redelivery and skip the retry copy.
+		// Report success. After ResultStale, the host would expect a redelivery and skip the retry copy.
 		return pluginapi.ResultDone
 	default:
 		return pluginapi.ResultStale
@@ -64,8 +64,8 @@ func (in *Intake) settle(h *handle) {
 	}
 }
 
-// ack acks a packet as soon as that is allowed. By default it ignores the order
-// that section 4.6 requires, so that one slow message does not block the others.
+// ack sends e's ack as soon as it can. By default it ignores the ack order that section 4.6
+// requires, so that one slow message does not block the others.
 func (in *Intake) ack(e *entry) {
 	e.state = stateSettled
 	// On a new link the identifier may belong to another message, so wait until the
@@ -79,11 +79,11 @@ func (in *Intake) ack(e *entry) {
 	}
 	for len(in.order) > 0 {
 		oldest := in.order[0]
-		current := in.ids[oldest.id] == oldest // false if it was voided, or waits behind an entry with the same identifier
+		current := in.ids[oldest.id] == oldest // false if the entry was voided, or an older one has its identifier
 		if oldest.follows || current && oldest.state == stateUnsettled {
 			return
 		}
-		in.order = in.order[1:] // remove it first, because sendAck may call ack again for the next entry
+		in.order = in.order[1:] // remove the entry first, because sendAck may re-enter this method
 		if current && oldest.state == stateSettled {
 			in.sendAck(oldest)
 		}

@@ -103,8 +103,8 @@ func TestRetryKeepsTheSlot(t *testing.T) {
 	}
 }
 
-// Released messages still count against the receive maximum, but QoS 0 messages do not. Mosquitto can
-// exceed the maximum, which is logged once per link.
+// Released messages still count against the receive maximum, but QoS 0 messages do not. If the broker
+// exceeds the maximum, as Mosquitto can, the intake logs that once per link.
 func TestUnackedMessagesUseUpReceiveMaximum(t *testing.T) {
 	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 3 })
 	rc := b.open("a", 1)
@@ -175,8 +175,8 @@ func TestLateAckAfterSessionLost(t *testing.T) {
 				t.Error("Returns is true after the session was lost")
 			}
 			b.send(serverPacket{topic: "a", payload: "stranger", qos: qos, id: 7, filters: []string{"a"}})
-			// The host acks before it has seen the void. ResultStale would make it expect a redelivery and skip
-			// the retry copy, so the result must be ResultDone.
+			// The host acks before it has seen the void. The result must be ResultDone, because after ResultStale the
+			// host would expect a redelivery and skip the retry copy.
 			want(t, "ack before the void", rc.ack(d), []pluginapi.ResultStatus{pluginapi.ResultDone})
 			want(t, "acks", b.takeAcks(), none)
 			list, voids := rc.receive(ampleRoom)
@@ -268,7 +268,7 @@ func TestMergedPacketIsAckedAfterAllReceivers(t *testing.T) {
 	}
 }
 
-// The packet is redelivered to all receivers, whether the release comes before or after another's ack.
+// If one receiver releases a packet, all get it again. It does not matter whether another receiver acked first.
 func TestMergedPacketStaysUnackedIfOneReceiverReleasesIt(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		for _, last := range []bool{false, true} {

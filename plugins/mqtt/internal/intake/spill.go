@@ -44,8 +44,8 @@ func (in *Intake) spill(it *item) {
 	it.name = unique.Make(p.Topic[:min(len(p.Topic), maxLoggedTopic)])
 }
 
-// save stores p without its payload, followed by the payload. Paho would copy a
-// payload inside the packet several times when decoding it.
+// save writes p to disk, with the payload stored after the rest of the packet. If the payload were
+// inside the packet, Paho would copy it several times when decoding.
 func (in *Intake) save(p packets.Publish) (*blob, error) {
 	payload := p.Payload
 	p.Payload = nil

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// memoryLeft makes an intake spill after n bytes, as if another connection used the rest.
+// memoryLeft leaves the intake only n bytes of the shared memory limit. Further messages spill to disk.
 func memoryLeft(n int64) func(*intake.Config) {
 	return func(c *intake.Config) {
 		c.Resident = new(atomic.Int64)

@@ -56,7 +56,7 @@ func (s *spool) push(a arrival) error {
 			return err
 		}
 	}
-	// Ignore these errors: the writer keeps its first one, and WriteTo below returns it.
+	// Write errors can be ignored here: the buffered writer keeps the first one, and WriteTo below returns it.
 	header := spoolHeader{a.deadline, uint32(len(a.identifiers))}
 	_ = binary.Write(s.writer, binary.NativeEndian, header)
 	_ = binary.Write(s.writer, binary.NativeEndian, a.identifiers)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// expectEnd fails the test unless the receiver has no more deliveries and returns cause.
+// expectEnd fails the test unless the receiver has no more deliveries and ends with the given error.
 func (r *receiver) expectEnd(cause error) {
 	r.t.Helper()
 	if b, ok, err := r.Take(ampleRoom); ok || !errors.Is(err, cause) {
@@ -141,7 +141,7 @@ func TestRemove(t *testing.T) {
 	want(t, "delivery", again.one().text, "a 4")
 }
 
-// After Fail, receivers deliver only the queued messages that the server will not resend, then the fault.
+// After Fail, receivers deliver only the queued messages that the server will not resend. Then they return the fault.
 func TestFail(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no"}
 	for _, kept := range []bool{true, false} {
@@ -178,7 +178,7 @@ func TestFail(t *testing.T) {
 	}
 }
 
-// receiveUntil receives until the receiver returns cause.
+// receiveUntil collects deliveries and voids until the receiver ends with the given error.
 func (r *receiver) receiveUntil(cause error) (list []delivery, voids []pluginapi.Void) {
 	r.t.Helper()
 	for {

@@ -29,9 +29,9 @@ const (
 type store struct {
 	mu       sync.Mutex
 	segments []*segment
-	current  *segment // takes new blobs; may be nil
+	current  *segment // the segment that new blobs are written to; may be nil
 	writer   bufio.Writer
-	stuck    bool // compaction has failed; retry only after a successful write or a closed file
+	stuck    bool // compaction failed, and is suspended until a write succeeds or a file is closed
 	closed   bool
 }
 
@@ -40,7 +40,7 @@ type segment struct {
 	file  *os.File
 	size  int64
 	used  int64   // bytes that belong to live blobs
-	blobs []*blob // in no order
+	blobs []*blob // the live blobs in this segment, in no particular order
 }
 
 // blob locates stored bytes. Compaction can move them.
@@ -109,7 +109,7 @@ func (s *store) write(b *blob, parts ...[]byte) error {
 		size += int64(len(part))
 	}
 	if err := s.writer.Flush(); err != nil {
-		// Give the space of the partial write back, or the whole file if nothing uses it.
+		// Truncate the partial write. If the segment has no blobs, also close its file.
 		_ = to.file.Truncate(to.size)
 		if len(to.blobs) == 0 {
 			s.current = nil
@@ -155,8 +155,8 @@ func (s *store) usage() (size, used int64) {
 	return size, used
 }
 
-// closeEmpty closes the segments without blobs. It keeps a small current one, so that
-// a trickle of messages does not create a file for each.
+// closeEmpty closes the segments without blobs. It keeps the current segment if that is small, so that
+// a trickle of messages does not create one file per message.
 func (s *store) closeEmpty() {
 	if c := s.current; s.closed || c != nil && len(c.blobs) == 0 && c.size >= minSegment {
 		s.current = nil
@@ -171,8 +171,8 @@ func (s *store) closeEmpty() {
 	})
 }
 
-// compact empties the sparsest segments while the files are mostly unused. Otherwise
-// a paused subscription with one message in each file would keep them all.
+// compact moves the blobs out of the emptiest segments while most of the disk space is unused. Otherwise
+// a paused subscription with one message in each file would keep all the files open.
 func (s *store) compact() {
 	for !s.stuck && !s.closed {
 		if size, used := s.usage(); size <= 2*used+compactSlack {

@@ -13,7 +13,7 @@ import (
 // maxLoggedTopic limits the length of a topic in a warning.
 const maxLoggedTopic = 200
 
-// event is something that can happen to many messages in a row.
+// event is a kind of warning that can apply to many messages in a row.
 type event int
 
 const (
@@ -42,7 +42,7 @@ type warnings struct {
 		topic         string    // the topic to log; empty if no warning is due
 	}
 	unread  uint64 // messages that were queued at shutdown and will not be redelivered
-	lost    uint64 // the sum of what takeLost has returned
+	lost    uint64 // the number of lost messages that takeLost has already reported
 	pending []record
 }
 

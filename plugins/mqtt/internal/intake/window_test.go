@@ -15,7 +15,7 @@ func TestReceiveMaximumIsCounted(t *testing.T) {
 	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
-	for round := range uint16(5) { // acks and PUBRELs give slots back
+	for round := range uint16(5) { // each round reuses the slots that acks and PUBRELs have freed
 		b.send(q1(2*round+1, "a", "x", "a"), q2(2*round+2, "a", "x", "a"))
 		rc.mustAck(rc.all()...)
 		want(t, "slots", b.in.State().Flight, 1)

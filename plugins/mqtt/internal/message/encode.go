@@ -19,7 +19,7 @@ func Encode(m *core.Message, mediaType string) *packets.Publish {
 	for _, h := range m.Headers {
 		switch k := kindOf(h.Name); {
 		case k == kindFlag, k == kindContentType && mediaType != "":
-		case k == kindUser, len(h.Value) == 0: // Paho omits other properties if they are empty
+		case k == kindUser, len(h.Value) == 0: // empty values become user properties, since Paho omits other empty properties
 			props.User = append(props.User, packets.User{Key: h.Name, Value: string(h.Value)})
 		case k == kindContentType:
 			props.ContentType = string(h.Value)

@@ -41,7 +41,7 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("name %q", h.Name)
 			}
 		}
-		if topic.CheckDelivered(first.Name) != nil { // the topic begins with $share/
+		if topic.CheckDelivered(first.Name) != nil { // a topic that begins with $share/ cannot be published to
 			return
 		}
 		if f := message.CheckCopy(&first); f != nil {
@@ -51,7 +51,7 @@ func FuzzDecode(f *testing.F) {
 		first.Headers = first.Headers.Without(message.Retained, message.Redelivered)
 		for i, h := range first.Headers {
 			switch name := strings.ToLower(h.Name); name {
-			case "content-type", "reply-to", "correlation-id": // MQTT properties have no name, so the case is lost
+			case "content-type", "reply-to", "correlation-id": // these become MQTT properties, which lose the name's case
 				if len(h.Value) > 0 {
 					first.Headers[i].Name = name
 				}

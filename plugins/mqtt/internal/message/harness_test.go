@@ -55,7 +55,7 @@ func prop(id byte, s ...string) string {
 	return b
 }
 
-// roundTrip passes p through the wire format, and checks its predicted size.
+// roundTrip encodes p as a packet and decodes it again. It also checks the predicted packet size.
 func roundTrip(t testing.TB, p *packets.Publish) core.Message {
 	t.Helper()
 	var wire bytes.Buffer

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// Ack handles a PUBACK, PUBREC or PUBCOMP. Flush must follow. An error means that l
-// must end.
+// Ack handles a PUBACK, PUBREC or PUBCOMP. The caller must call Flush afterwards, and must end the
+// link if Ack returns an error.
 func (o *Outbox) Ack(l Link, a *packet.Ack) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -41,7 +41,7 @@ func (o *Outbox) Ack(l Link, a *packet.Ack) error {
 	}
 }
 
-// maxStrays limits unexpected PUBRECs per connection to one per identifier.
+// maxStrays limits the unexpected PUBRECs on one connection. It equals the number of packet identifiers.
 const maxStrays = 1 << 16
 
 // stray handles an ack for an unknown message. A PUBREC may be meant for an earlier

@@ -16,14 +16,14 @@ const birthID = 0xFFFF
 // birth is the state of [Config.Birth] on the current link. The message stays out of the queue, so
 // it does not wait behind a backlog or pile up while the link flaps.
 type birth struct {
-	due     bool // it has not been sent yet
+	due     bool // the birth message has not been sent on this link yet
 	unacked *entry
 }
 
 func (o *Outbox) sendBirth() {
 	o.birth.due = false
 	e := &entry{post: *o.c.Birth}
-	// Use QoS 1 if possible. Otherwise a disconnect that the birth causes would be blamed on the next message.
+	// Use QoS 1 if possible. Without an ack, a disconnect caused by this message would be blamed on the next one.
 	e.post.QoS = min(1, o.server.MaximumQoS)
 	p := message.Encode(&e.post.Message, e.post.ContentType)
 	p.QoS, p.Retain = e.post.QoS, e.post.Retain

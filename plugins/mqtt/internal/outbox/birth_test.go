@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	birthIndex = -1 // the message number under which a rig records the birth's receipts
+	birthIndex = -1 // the message number under which a rig records the receipts of the birth message
 	sentBirth  = "PUBLISH q1 #65535 status\n"
 )
 

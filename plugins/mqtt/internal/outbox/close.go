@@ -53,7 +53,7 @@ func (o *Outbox) Fail(f *core.Fault) {
 	o.end(f)
 }
 
-// end gives every message a receipt. A message in a live link's buffer may still be sent, so it gets "unknown".
+// end gives every message a receipt. Messages in a live link's buffer may still be sent, so their outcome is unknown.
 func (o *Outbox) end(why *core.Fault) {
 	o.mu.Lock()
 	for e := o.queue.first; e != nil && o.link != nil; e = e.next {
@@ -69,7 +69,7 @@ func (o *Outbox) end(why *core.Fault) {
 	o.unlock()
 }
 
-// arm schedules a call of ring at the given time, unless one is already scheduled.
+// arm sets a timer that calls Outbox.ring at the given time, unless a timer is already set.
 func (o *Outbox) arm(at time.Time) {
 	if o.timer != nil {
 		return

@@ -83,7 +83,7 @@ func TestCloseTimeoutEndsPendingMessages(t *testing.T) {
 		r.ack(packets.PUBREC, 3, 0)
 		r.w.stuck = true
 		r.add(0)
-		r.add(1) // exceeds the window, so it is never sent
+		r.add(1) // this message does not fit in the window, so it is never sent
 		if down {
 			r.down()
 		}
@@ -98,7 +98,7 @@ func TestCloseTimeoutEndsPendingMessages(t *testing.T) {
 		if down {
 			r.want(3, pluginapi.ReceiptRefused)
 		} else {
-			r.want(3, pluginapi.ReceiptUnknown) // the live link may still write it
+			r.want(3, pluginapi.ReceiptUnknown) // the link is still up and may yet write this message
 		}
 		if f := r.want(4, pluginapi.ReceiptRefused).Fault; !f.Transient {
 			t.Errorf("%v", f)
@@ -126,7 +126,7 @@ func TestFail(t *testing.T) {
 	}
 }
 
-// An unsent message is refused after Config.Wait without a connection. A sent one waits indefinitely.
+// An unsent message is refused once the link has been down for Config.Wait. A sent message waits indefinitely.
 func TestUnsentMessageTimesOutWhileDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{Wait: 10 * time.Second})

@@ -20,12 +20,12 @@ type entry struct {
 	id   uint16 // the packet identifier; 0 until assigned
 	mark uint64 // the offset at which the packet ends in the link's output
 
-	given     bool // passed to the current link
-	sent      bool // fully written in this session, so a resend has DUP
-	maybe     bool // fully written at some time, so the broker may have it
+	given     bool // the packet was passed to the current link
+	sent      bool // the packet was fully written in this session, so a resend sets DUP
+	maybe     bool // the packet was fully written in some session, so the broker may have it
 	rel       bool // PUBREC has arrived
 	recovered bool // PUBREL was resent on a later link
-	tried     bool // passed to an earlier link
+	tried     bool // the packet was passed to an earlier link
 	unrouted  bool // the broker reported no subscribers
 
 	in         *list
@@ -58,7 +58,7 @@ func (l *list) remove(e *entry) {
 	e.in, e.prev, e.next = nil, nil, nil
 }
 
-// answer is a receipt that awaits delivery.
+// answer is a receipt that has not been passed to its Done callback yet.
 type answer struct {
 	done    func(int, pluginapi.Receipt)
 	i       int
@@ -96,8 +96,8 @@ func (o *Outbox) detach(e *entry) {
 // ids allocates packet identifiers, least recently used first.
 type ids struct {
 	base    int
-	entries []*entry // indexed by id minus base
-	stale   []bool   // the identifiers under which an earlier process may have left an exchange open
+	entries []*entry // the message that uses each identifier, indexed by identifier minus base
+	stale   []bool   // true for each identifier whose QoS 2 exchange an earlier process may have left open
 	ring    []uint16 // the free identifiers
 	first   int
 	n       int

@@ -152,7 +152,7 @@ func (r *rig) add(qos byte, change ...func(*Post)) int {
 	return i
 }
 
-// up begins a connection, down ends it.
+// up opens a new connection. s holds the server's CONNACK values.
 func (r *rig) up(s Server) {
 	r.w, r.read = &wire{}, 0
 	if s.MaximumQoS == 0 {

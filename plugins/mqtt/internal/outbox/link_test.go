@@ -50,7 +50,7 @@ func TestNewSession(t *testing.T) {
 	r.want(never, 0)
 }
 
-// The server cannot have a partly written packet, so at any QoS it is resent in order and without DUP.
+// The server cannot have received a partly written packet, so it is resent in order and without DUP, at any QoS.
 func TestWrittenInPart(t *testing.T) {
 	for _, present := range []bool{false, true} {
 		r := newRig(t, Config{})
@@ -59,7 +59,7 @@ func TestWrittenInPart(t *testing.T) {
 		whole, part := r.add(0), r.add(0)
 		r.add(2)
 		r.add(1)
-		r.w.write(15) // packets of QoS 0 have 9 bytes
+		r.w.write(15) // a QoS 0 packet is 9 bytes long, so this stops in the middle of a packet
 		r.down()
 		r.want(whole, pluginapi.ReceiptConfirmed)
 		r.want(part, 0)
@@ -102,8 +102,8 @@ func TestCopiesOfVoidDeliveries(t *testing.T) {
 	r.want(again, pluginapi.ReceiptConfirmed)
 }
 
-// A copy that the server may already have is resent even if its original will be redelivered. Reporting
-// it as not sent could be wrong.
+// A retry copy that may have reached the server is resent, even if its original will be redelivered. The
+// outbox cannot safely report such a copy as not sent.
 func TestCopyThatWasWritten(t *testing.T) {
 	returns := false
 	r := newRig(t, Config{Returns: func(*carry.Carry) bool { return returns }})
@@ -160,7 +160,7 @@ func TestFirstID(t *testing.T) {
 	}
 }
 
-// Messages that an ended link refuses are sent on the next one. Late acks from the ended link are ignored.
+// Messages published to a link that has ended are sent on the next link. Late acks from the old link are ignored.
 func TestDeadLink(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})

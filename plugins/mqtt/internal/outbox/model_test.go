@@ -26,12 +26,12 @@ type model struct {
 	known   map[uint16]int  // QoS 2 message numbers by packet id, between PUBLISH and PUBREL
 	used    map[uint16]int  // message numbers by packet id, until their final ack in this session
 	pending []frame         // acks that were not sent yet
-	owed    map[uint16]bool // ids of this connection that count against its Receive Maximum
-	arrived map[int]int     // how often a message was accepted
+	owed    map[uint16]bool // packet ids that count against this connection's Receive Maximum
+	arrived map[int]int     // how often the server accepted each message, by message number
 	refused map[int]bool    // messages that the server refused in an ack
 	last    int             // the highest message number seen so far
 	qos     map[int]byte
-	former  int // how many messages of an earlier process got their PUBREL
+	former  int // the number of an earlier process's messages for which a PUBREL has arrived
 	up      bool
 	poison  map[int]bool // messages that make the server close the connection without an ack
 	dead    bool         // the server has read a poison message on this connection
@@ -302,7 +302,7 @@ func (m *model) check(i int) {
 		}
 	case pluginapi.ReceiptUnknown:
 		if m.qos[i] == 0 && m.arrived[i] == 0 && m.up {
-			break // a live connection may still write it
+			break // the link is still up and may yet write this message
 		}
 	default:
 		m.t.Fatal(what)

@@ -47,17 +47,17 @@ type Config struct {
 	MaxPacket int
 	// Wait is how long an unsent message waits for a connection.
 	Wait time.Duration
-	// Returns reports whether the broker redelivers a message, in which case its copy is
-	// refused. It is called with the mutex held.
+	// Returns reports whether the broker will redeliver a message. If so, the outbox refuses that
+	// message's retry copy. Returns is called with the mutex held.
 	Returns func(*carry.Carry) bool
 	Log     *slog.Logger
 	Lost    *pluginapi.LossCounter
-	// Birth is published first on every link, at QoS 1. Its Done is called for each failure.
+	// Birth is published first on every link, at QoS 1. Its Done callback is called each time that fails.
 	Birth *Post
 }
 
-// Link is one connection, as client.Link documents. Call [Outbox.Flush] whenever
-// Written changes.
+// Link is one connection. See client.Link for its methods. Call [Outbox.Flush] whenever the result
+// of Written changes.
 type Link interface {
 	Publish(p *packets.Publish) (mark uint64, ok bool)
 	Ack(packet.Ack) bool
@@ -81,14 +81,14 @@ type Post struct {
 	Message     core.Message
 	QoS         byte
 	Retain      bool
-	ContentType string      // overrides the header
+	ContentType string      // overrides the content-type header
 	Deadline    int64       // expiry in Unix milliseconds, or 0
 	Copy        bool        // a retry copy or dead letter
 	Carry       carry.Carry // describes the original delivery; valid if Carried is true
 	Carried     bool
-	// DropIfExpired confirms an expired message without sending it, as for a copy, instead of failing it.
+	// DropIfExpired makes the outbox confirm an expired message without sending it. Retry copies always work this way.
 	DropIfExpired bool
-	// Done is called once with I and the receipt, without the mutex.
+	// Done is called once, with the field I and the receipt. The outbox's mutex is not held during the call.
 	Done func(i int, r pluginapi.Receipt)
 	I    int
 }
@@ -98,31 +98,31 @@ type Outbox struct {
 	c Config
 
 	mu        sync.Mutex
-	link      Link // nil while disconnected
-	broken    bool // link has ended, and Down will follow
+	link      Link // the current link; nil while disconnected
+	broken    bool // the current link has ended, but Down has not been called yet
 	unflushed bool
 	server    Server
-	quota     int  // the upper limit for inflight
-	inflight  int  // unconfirmed QoS 1 and 2 messages on link
+	quota     int  // the maximum number of QoS 1 and 2 messages in flight
+	inflight  int  // the number of unconfirmed QoS 1 and 2 messages on the current link
 	begun     bool // at least one connection has been made
-	strays    int  // unexpected PUBRECs on link
-	releasing bool // this link has already freed the QoS 2 identifiers of an earlier process
+	strays    int  // the number of unexpected PUBRECs on the current link
+	releasing bool // PUBRELs for an earlier process's QoS 2 messages were sent on this link
 	birth     birth
 
 	queue     list     // messages that await PUBACK or PUBREC
-	next      *entry   // the first message in queue that has not been passed to link
+	next      *entry   // the first queued message that has not been passed to the link
 	released  list     // messages that have their PUBREC and await PUBCOMP
-	unwritten []*entry // QoS 0 messages in link's buffer
+	unwritten []*entry // QoS 0 messages that are still in the link's buffer
 	count     int
 	bytes     int64
 	ids       ids
 
 	answers []answer // receipts to deliver after unlocking
-	giving  int      // goroutines that are delivering receipts
+	giving  int      // the number of goroutines that are delivering receipts
 
 	since   time.Time // when the last link ended
 	timer   *time.Timer
-	alarm   uint64 // the current timer's number, so that the ring method can ignore a stopped timer
+	alarm   uint64 // the current timer's number; Outbox.ring ignores timers with another number
 	timers  sync.WaitGroup
 	closed  bool
 	failed  *core.Fault
@@ -159,7 +159,7 @@ func (o *Outbox) Add(p *Post) *core.Fault {
 	publish := message.Encode(&p.Message, p.ContentType)
 	publish.QoS, publish.Retain = p.QoS, p.Retain
 	if p.Deadline != 0 {
-		publish.Properties.MessageExpiry = new(uint32) // set when sending
+		publish.Properties.MessageExpiry = new(uint32) // the value is filled in when the message is sent
 	}
 	size := message.Size(publish)
 	if size > o.c.MaxPacket {

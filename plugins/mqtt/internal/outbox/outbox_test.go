@@ -110,7 +110,7 @@ func TestServerLimits(t *testing.T) {
 		}
 	}
 	r.wantSent("")
-	i := r.add(2, func(p *Post) { p.Copy = true }) // a copy is lowered to the server's maximum QoS
+	i := r.add(2, func(p *Post) { p.Copy = true }) // a copy's QoS is lowered to the server's maximum
 	r.wantSent("PUBLISH q1 #1 t/4\n")
 	r.ack(packets.PUBACK, 1, 0)
 	r.want(i, pluginapi.ReceiptConfirmed)
@@ -118,7 +118,7 @@ func TestServerLimits(t *testing.T) {
 	r.wantSent("PUBLISH q1 #2 t/5\n")
 }
 
-// If the new server rejects a message that was already sent, the outcome is unknown rather than refused.
+// If a message was sent before a reconnect and the new server's limits forbid it, its outcome is unknown.
 func TestNextServersLimits(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -131,7 +131,7 @@ func TestNextServersLimits(t *testing.T) {
 	r.want(waits, pluginapi.ReceiptRefused)
 }
 
-// The outbox hands a stalled link little more than maxBuffered bytes.
+// The outbox stops writing to a stalled link soon after maxBuffered bytes are buffered.
 func TestSlowLink(t *testing.T) {
 	const size = 100 << 10
 	r := newRig(t, Config{})
@@ -219,8 +219,8 @@ func TestStrays(t *testing.T) {
 	r.wantSent("PUBREL #1\nPUBREL #9 0x92\n")
 }
 
-// A PUBCOMP with "not found" leaves the outcome unknown. After a resent PUBREL it confirms the message,
-// because it means that the first PUBCOMP was lost.
+// A PUBCOMP with the code "not found" normally leaves the outcome unknown. If the PUBREL was a resend, the
+// code means that the first PUBCOMP was lost, so the message is confirmed.
 func TestPubcompNotFound(t *testing.T) {
 	for recovered, want := range map[bool]pluginapi.ReceiptStatus{false: pluginapi.ReceiptUnknown, true: pluginapi.ReceiptConfirmed} {
 		r := newRig(t, Config{})

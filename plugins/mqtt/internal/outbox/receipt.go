@@ -85,16 +85,16 @@ func returning(name string) *core.Fault {
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-// because returns the publish fault for p, with why as its cause. After Fail, a copy's fault is permanent:
-// retrying the copy would only delay the shutdown, and would not change what happens to its original.
+// because wraps the given cause as a publish fault for p. After Fail, the fault of a copy is permanent,
+// since retrying the copy would only delay the shutdown and would not affect the original message.
 func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
 	f := fault.Wrap(fault.PublishTo(p.Message.Name), why)
 	f.Transient = f.Transient && (o.failed == nil || !p.Copy)
 	return f
 }
 
-// expire returns the receipt of an expired message. A copy or forward is confirmed, since the
-// broker would have dropped its original too and retrying cannot help.
+// expire returns the receipt of an expired message. A retry copy or forwarded message is confirmed, since
+// the broker would have dropped its original too and retrying cannot help.
 func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 	name := e.post.Message.Name
 	switch {

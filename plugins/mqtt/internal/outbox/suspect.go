@@ -20,11 +20,11 @@ import (
 // has a score, each connection starts with a quiet period in which no message is sent. A
 // disconnect in that period clears the score.
 const (
-	// isolateAfter is how many disconnects with the same oldest message start the one-at-a-time mode.
+	// After isolateAfter disconnects with the same oldest unconfirmed message, messages are sent one at a time.
 	isolateAfter = 3
 	giveUpScore  = 5 * strongScore
-	strongScore  = 4 // the broker closed the connection right after the message
-	weakScore    = 1 // a bad network could also explain the disconnect
+	strongScore  = 4 // added to a message's score if the broker disconnects right after it
+	weakScore    = 1 // added instead if a bad network could also explain the disconnect
 	// blameWindow is how soon after a message a disconnect must come to count as strong evidence.
 	blameWindow = 2 * time.Second
 	// isolationTimeout is how long a message that was sent alone may go unacked before the others are sent.
@@ -44,7 +44,7 @@ type End uint8
 
 // The kinds of disconnect.
 const (
-	EndOther    End = iota // unrelated to any message
+	EndOther    End = iota // the disconnect is unrelated to any message
 	EndReset               // TCP reset
 	EndByServer            // closed by the broker, without a specific reason
 	EndRejected            // a DISCONNECT whose reason code blames a published message
@@ -53,21 +53,21 @@ const (
 // suspect tracks the oldest unconfirmed message across disconnects.
 type suspect struct {
 	e     *entry
-	links int // consecutive disconnects
+	links int // the number of disconnects in a row while e was the oldest message
 	score int
-	// slowest is the longest time from sending e to a disconnect that was scored against it.
+	// slowest is the longest delay between sending e and a disconnect that was blamed on it.
 	slowest time.Duration
 
-	isolating bool // resending one message at a time
-	quiet     bool // nothing may be sent yet, to see whether the link drops by itself
+	isolating bool // messages are being resent one at a time
+	quiet     bool // sending is suspended, to see whether the link drops even without messages
 	sentAt    time.Time
-	answers   int // acks on this link
+	answers   int // the number of acks received on this link
 	timer     *time.Timer
 	blocked   map[uint64]time.Time // when each message was given up, keyed by the message's hash
 	seed      maphash.Seed
 }
 
-// blame scores a disconnect against the oldest message, if the broker saw any of it.
+// blame adds to the oldest message's score after a disconnect, if any part of that message was written.
 func (o *Outbox) blame(written uint64, end End) {
 	s := &o.suspect
 	if s.quiet {
@@ -98,7 +98,7 @@ func (o *Outbox) blame(written uint64, end End) {
 	}
 }
 
-// track starts scoring disconnects against e, from zero. e may be nil.
+// track makes e the suspected message, with a score of zero. e may be nil.
 func (s *suspect) track(e *entry) {
 	s.e, s.links, s.score, s.slowest = e, 0, 0, 0
 }
@@ -108,7 +108,7 @@ func (o *Outbox) scoreOf(e *entry, written uint64, end End) int {
 	switch {
 	case end == EndOther || !s.isolating:
 		return 0
-	case e.rel: // only the PUBREL can be the cause
+	case e.rel: // the broker has accepted the message, so only its PUBREL could be the cause
 		if s.answers > 0 {
 			return 0
 		}
@@ -158,8 +158,8 @@ func (s *suspect) hash(m *core.Message) uint64 {
 	return maphash.String(s.seed, m.Name) ^ maphash.Bytes(s.seed, m.Payload)<<1
 }
 
-// blockedUntil returns the zero time unless an identical message was recently given
-// up.
+// blockedUntil returns the time until which p is refused because an identical message caused disconnects.
+// It returns the zero time if p is not blocked.
 func (s *suspect) blockedUntil(p *Post) time.Time {
 	if len(s.blocked) == 0 {
 		return time.Time{}
@@ -253,7 +253,8 @@ func (o *Outbox) mustWait(e *entry) bool {
 	return false
 }
 
-// disconnectFault returns a permanent fault for the message, so that the host does not hold up its topic.
+// disconnectFault returns the fault for a message that causes disconnects. The fault is permanent, so that
+// the host does not hold back later messages to the same topic.
 func disconnectFault(name string, until time.Time) *core.Fault {
 	f := fault.Permanent(core.FaultInvalid,
 		"%s: the broker disconnects whenever it receives this message; identical messages are refused until %s",

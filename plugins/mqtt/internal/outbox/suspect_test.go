@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// After three disconnects without an ack, the outbox sends one message at a time. It gives up the message
-// that keeps causing disconnects, sends the rest normally, and refuses identical messages.
+// After three disconnects without an ack, the outbox sends one message at a time. It fails the message that
+// keeps causing disconnects, sends the rest normally, and then refuses messages identical to the failed one.
 func TestMessageThatCausesDisconnectsIsIsolated(t *testing.T) {
 	for qos := byte(1); qos <= 2; qos++ {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
@@ -69,7 +69,7 @@ func checkIsolation(t *testing.T, qos byte) {
 	r.want(other, 0)
 }
 
-// A message that is never written completely is eventually refused, at any QoS. The server cannot have it.
+// A message that is never written completely cannot have reached the server. It is eventually refused, at any QoS.
 func TestPartlyWrittenSuspectIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for qos := range byte(3) {
@@ -87,7 +87,7 @@ func TestPartlyWrittenSuspectIsRefused(t *testing.T) {
 	})
 }
 
-// An ack clears the suspicion against a message. Disconnects before the message is written do not count.
+// An ack shows that a message is not causing the disconnects. Disconnects before it is written are not blamed on it.
 func TestAckClearsSuspicion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
@@ -101,7 +101,7 @@ func TestAckClearsSuspicion(t *testing.T) {
 		}
 		end(isolateAfter + giveUpScore/strongScore - 1)
 		r.ack(packets.PUBREC, 1, 0)
-		end(giveUpScore / weakScore) // still one at a time, but the PUBREC has reset the score
+		end(giveUpScore / weakScore) // the PUBREC reset the message's score, so these disconnects do not fail it
 		r.want(i, 0)
 		r.ack(packets.PUBCOMP, 1, 0)
 		r.want(i, pluginapi.ReceiptConfirmed)
@@ -116,7 +116,7 @@ func TestAckClearsSuspicion(t *testing.T) {
 	})
 }
 
-// A server may also disconnect at PUBREL. That is weak evidence, because it has accepted the message.
+// A server may also disconnect on PUBREL. It has accepted the message by then, so the outbox gives up more slowly.
 func TestSuspectAwaitingPUBCOMPIsGivenUpLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
@@ -132,8 +132,8 @@ func TestSuspectAwaitingPUBCOMPIsGivenUpLate(t *testing.T) {
 	})
 }
 
-// Timeouts, resets and disconnects long after a send point to the network. They count little or not at all
-// against a message.
+// Timeouts, resets, and disconnects long after a send suggest a network problem. The outbox is slow to blame
+// a message for them, and never blames it for timeouts.
 func TestUnreliableNetworkCostsNoMessage(t *testing.T) {
 	for name, row := range map[string]struct {
 		end  End
@@ -165,7 +165,7 @@ func TestUnreliableNetworkCostsNoMessage(t *testing.T) {
 	}
 }
 
-// A message that awaits its PUBCOMP is not suspected while the server completes other exchanges.
+// While the server completes other exchanges, a message that awaits its PUBCOMP is not blamed for disconnects.
 func TestSlowRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = giveUpScore + isolateAfter
@@ -185,7 +185,8 @@ func TestSlowRelease(t *testing.T) {
 	})
 }
 
-// A given-up message is blocked for blockTime. A copy is blocked for longer, since the host keeps retrying it.
+// After the outbox gives up on a message, it refuses identical ones for blockTime. It refuses a retry copy for
+// longer, since the host keeps republishing it.
 func TestGivenUpMessageIsBlockedForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
@@ -210,7 +211,7 @@ func TestGivenUpMessageIsBlockedForAWhile(t *testing.T) {
 	})
 }
 
-// If the server stays connected but never acks the isolated message, the others go on after a timeout.
+// If the server stays connected but never acks the message sent alone, the others are sent after a timeout.
 func TestSuspectThatIsNotAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})

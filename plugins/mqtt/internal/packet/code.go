@@ -56,7 +56,7 @@ func Describe(code byte) string {
 	return fmt.Sprintf("%s (0x%02X)", name, code)
 }
 
-// failures names the codes from CodeError on.
+// failures holds the names of the failure reason codes, starting at CodeError.
 var failures = [...]string{
 	"unspecified error", "malformed packet", "protocol error", "implementation specific error",
 	"unsupported protocol version", "client identifier not valid", "bad user name or password", "not authorized",

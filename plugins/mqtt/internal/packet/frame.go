@@ -30,7 +30,7 @@ func ReadFrame(r *bufio.Reader, limit int) (Frame, error) {
 		return f, err
 	}
 	f, err := peek(r, size)
-	_, _ = r.Discard(len(f)) // already buffered
+	_, _ = r.Discard(len(f)) // cannot fail, because the bytes are already buffered
 	return f, err
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 )
 
-// ScanPublish validates a PUBLISH and appends its subscription identifiers to ids.
-// Paho keeps only the last one, so overlapping subscriptions would miss messages.
+// ScanPublish validates a PUBLISH and appends its subscription identifiers to ids. Paho by itself
+// keeps only the last identifier, which would make overlapping subscriptions miss messages.
 //
 // If there are too many user properties, the returned frame keeps one more than
 // the limit. That bounds Paho's memory and still marks the message as undecodable.
@@ -47,7 +47,7 @@ func ScanPublish(f Frame, ids []uint32) (Frame, []uint32, error) {
 			if users == MaxUserProperties+1 {
 				keep = len(block) - len(props.rest)
 			}
-		default: // any other property, including a topic alias, which we never enable
+		default: // reject any other property, including a topic alias, which we never enable
 			props.failed = true
 		}
 	}
@@ -78,8 +78,8 @@ func CompleteWill(f Frame, will *paho.WillProperties) Frame {
 	return f.withProperties(fromProperties, append(first, second...), body.rest)
 }
 
-// withProperties returns a copy of f in which the suffix old is replaced by a
-// property block and tail.
+// withProperties returns a copy of f with a new ending. It removes the last len(old) bytes, and appends
+// the length-prefixed property block and then the tail bytes.
 func (f Frame) withProperties(old, block, tail []byte) Frame {
 	body := f.Body()
 	body = slices.Concat(body[:len(body)-len(old)], binary.AppendUvarint(nil, uint64(len(block))), block, tail)

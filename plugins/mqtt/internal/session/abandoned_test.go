@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"
 )
 
-// A closing session reconnects to wait for its acks. An abandoned one must not, because it would take the
-// session over from the next process with the same client id.
+// A closing session reconnects to wait for its acks. An abandoned session must not reconnect, because that
+// would evict the next process with the same client id.
 func TestAbandonedSessionDoesNotReconnectForAcks(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	for abandoned, want := range map[bool]struct {

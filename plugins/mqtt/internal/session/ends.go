@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// endOf estimates whether one of our publishes caused a disconnect.
+// endOf classifies a disconnect by how likely it is that one of our publishes caused it.
 func endOf(err error) outbox.End {
 	if r, ok := errors.AsType[*client.ReasonError](err); ok {
 		return endOfCode(r.Code)

@@ -16,7 +16,7 @@ type Filter struct {
 
 	NoLocal           bool
 	RetainAsPublished bool
-	RetainHandling    byte // 0 always, 1 if new, 2 never
+	RetainHandling    byte // when to send retained messages: 0 always, 1 for a new subscription, 2 never
 }
 
 // RetainNever is the retain handling that skips retained messages (section 3.8.3.1).

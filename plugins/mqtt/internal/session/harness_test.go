@@ -99,7 +99,7 @@ func (r *target) Fail(f *core.Fault) {
 // fullFeatured holds the limits of a server that supports every feature.
 var fullFeatured = client.Limits{MaximumQoS: 2, Wildcards: true, Shared: true, Identifiers: true}
 
-// fixture is a set of subscriptions under test, with its log.
+// fixture holds the subscription table under test, and its log.
 type fixture struct {
 	*subscriptions
 	t      *testing.T

@@ -79,7 +79,7 @@ func TestDeniedResubscribeIsRetriedAndReported(t *testing.T) {
 		d.up(w, false, fullFeatured)
 		d.reply(a.id, packet.CodeNotAuthorized)
 		d.down()
-		d.up(w, true, fullFeatured) // a reconnect does not hide the refusal
+		d.up(w, true, fullFeatured) // the refusal must still be reported after a reconnect
 		if !strings.Contains(d.reason, "not authorized (0x87); allow the user") {
 			t.Errorf("got reason %q", d.reason)
 		}
@@ -109,14 +109,14 @@ func TestReconnectSkipsTheSubscribeBackoff(t *testing.T) {
 		d.down()
 		d.up(w, true, fullFeatured)
 		expect(t, w.sent(t), "65282: "+askJobs)
-		d.reply(65282, 2) // a grant above the requested QoS is capped
+		d.reply(65282, 2) // the server grants QoS 2, but only the requested QoS 1 is used
 		if qos := d.qos(a); qos != 1 {
 			t.Errorf("QoS %d", qos)
 		}
 		d.down()
 		d.up(w, false, fullFeatured)
 		expect(t, w.sent(t), "65283: "+askJobs)
-		d.reply(65283, packet.CodeQuota) // the backoff restarts, and is logged again
+		d.reply(65283, packet.CodeQuota) // this new refusal restarts the backoff, and is logged again
 		time.Sleep(firstPause)
 		synctest.Wait()
 		expect(t, w.sent(t), "65284: "+askJobs)
@@ -131,7 +131,7 @@ func TestReconnectSkipsTheSubscribeBackoff(t *testing.T) {
 	})
 }
 
-// A lower granted QoS is logged, and later SUBSCRIBEs request only that QoS.
+// If the server grants a lower QoS than requested, that is logged, and later SUBSCRIBEs request the lower QoS.
 func TestSubscribeGrantedLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w, r := newFixture(t), &wire{}, &target{}

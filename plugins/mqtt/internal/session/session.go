@@ -31,8 +31,8 @@ type Config struct {
 
 	Persistent bool          // the session should outlive this process
 	Expiry     time.Duration // the session expiry that was requested
-	// State receives the session's state, which is up while it is connected and no
-	// resubscribe is refused. It must not block or call the session.
+	// State is called with the session's state. The session is up while it is connected and the broker is
+	// not refusing any resubscribe. State must not block or call the session.
 	State func(up bool, reason string)
 	Log   *slog.Logger
 }

@@ -44,9 +44,9 @@ type route interface {
 type stage uint8
 
 const (
-	off     stage = iota // not wanted, or refused
-	wanted               // SUBSCRIBE is due
-	asked                // SUBSCRIBE is sent
+	off     stage = iota // the filter is not needed, or the broker refused it
+	wanted               // a SUBSCRIBE must be sent
+	asked                // the SUBSCRIBE was sent and awaits its SUBACK
 	granted              // SUBACK has arrived
 )
 
@@ -57,12 +57,12 @@ type sub struct {
 	stage   stage
 	level   byte // the QoS to request; it never rises after a grant
 	id      uint16
-	proven  bool      // granted at least once
-	rejoins bool      // the session may still have this shared subscription
-	again   time.Time // earliest retry
+	proven  bool      // the broker has granted the filter at least once
+	rejoins bool      // this shared subscription is being renewed in a resumed session
+	again   time.Time // the earliest time to retry a refused SUBSCRIBE
 	retries int
 	refusal *core.Fault   // the broker's refusal of a resubscribe, while that is being retried
-	done    chan struct{} // closed at the first response
+	done    chan struct{} // closed when the broker first grants or refuses the filter
 	fault   *core.Fault
 }
 
@@ -72,10 +72,10 @@ type subscriptions struct {
 	state func(up bool, reason string)
 
 	mu     sync.Mutex
-	link   link // nil while disconnected
+	link   link // the current link; nil while disconnected
 	limits client.Limits
 	subs   []*sub
-	asks   map[uint16]*sub // pending requests; nil for an UNSUBSCRIBE
+	asks   map[uint16]*sub // pending requests by packet identifier; the value is nil for an UNSUBSCRIBE
 	next   uint16
 	timer  *time.Timer
 	timers sync.WaitGroup
@@ -139,7 +139,7 @@ func (s *subscriptions) qos(u *sub) byte {
 	return u.level
 }
 
-// unsubscribe does not wait for the UNSUBACK.
+// unsubscribe removes the filter at the broker, without waiting for the UNSUBACK.
 func (s *subscriptions) unsubscribe(u *sub) {
 	s.mu.Lock()
 	if u.stage == off {
@@ -161,8 +161,8 @@ func (s *subscriptions) unsubscribe(u *sub) {
 	s.mu.Unlock()
 }
 
-// abandon stops requesting a filter that was never granted. It may be the reason that
-// the broker disconnects.
+// abandon stops requesting a filter that was never granted, because that filter may be what makes
+// the broker disconnect.
 func (s *subscriptions) abandon(u *sub) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,8 +191,8 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	s.mu.Unlock()
 }
 
-// report passes the state of a live connection to s.state. s.mu must be held, so that this report cannot
-// overtake the report of a disconnect.
+// report passes the state of a live connection to s.state. s.mu must be held, so that this state cannot
+// be reported after a later disconnect.
 func (s *subscriptions) report() {
 	if s.link == nil {
 		return
@@ -227,7 +227,7 @@ func (s *subscriptions) end(why *core.Fault) {
 	s.timers.Wait()
 }
 
-// answer sets the stage and wakes the waiters. s.mu must be held.
+// answer moves u to the given stage and wakes the subscribe calls that wait for it. s.mu must be held.
 func (s *subscriptions) answer(u *sub, to stage, why *core.Fault) {
 	u.stage = to
 	if u.refusal != nil {
@@ -268,7 +268,7 @@ func (s *subscriptions) ask() {
 			break
 		}
 		filter := u.filter
-		if u.rejoins { // otherwise Mosquitto would send the retained messages again
+		if u.rejoins { // skip retained messages, which Mosquitto would otherwise send again
 			filter.RetainHandling = RetainNever
 		}
 		if !s.link.Subscribe(id, filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {
@@ -317,7 +317,7 @@ func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 	}
 	delete(s.asks, a.ID)
 	switch {
-	case u == nil || u.stage != asked || u.id != a.ID: // unsubscribed in the meantime
+	case u == nil || u.stage != asked || u.id != a.ID: // the filter was unsubscribed while the SUBACK was pending
 	case a.Codes[0] >= packet.CodeError:
 		s.refused(u, refusal(&u.filter, a.Codes[0], a.Reason))
 	default:
@@ -337,9 +337,9 @@ func (s *subscriptions) granted(u *sub, qos byte) {
 	s.answer(u, granted, nil)
 }
 
-// refused fails a first request. For a resubscribe, it retries unless the broker
-// cannot serve the filter: a denial may come from an authorization backend that is
-// down. s.mu must be held.
+// refused handles the broker's refusal of a filter. A first subscribe fails. A resubscribe is retried,
+// because the broker's authorization backend may just be down, unless the broker cannot serve the filter
+// at all. s.mu must be held.
 func (s *subscriptions) refused(u *sub, f *core.Fault) {
 	switch {
 	case !u.proven:

@@ -41,7 +41,7 @@ func TestResubscribesOnlyIfSessionIsLost(t *testing.T) {
 		d, w := newFixture(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})
 		d.up(w, false, fullFeatured)
-		expect(t, w.sent(t)) // a filter that is only declared sends no SUBSCRIBE
+		expect(t, w.sent(t)) // declaring a filter does not send a SUBSCRIBE
 		got := d.begin(a)
 		d.reply(65280, 1)
 		<-got
@@ -64,7 +64,7 @@ func TestResubscribesOnlyIfSessionIsLost(t *testing.T) {
 		d.down()
 		d.up(w, false, fullFeatured)
 		expect(t, w.sent(t), "65283: "+askJobs, "65284: "+askGroup)
-		if f := <-d.begin(a); f != nil { // a was granted before, so this does not wait for the new SUBACK
+		if f := <-d.begin(a); f != nil { // the filter was granted before, so subscribe does not wait for the new SUBACK
 			t.Error(f)
 		}
 	})

@@ -28,7 +28,7 @@ func Matches[T ~string | ~[]byte](filter string, topic T) bool {
 	}
 }
 
-// end returns the end of the level that starts at from.
+// end returns the offset at which a topic level ends, given the offset at which it starts.
 func end[T ~string | ~[]byte](s T, from int) int {
 	for from < len(s) && s[from] != '/' {
 		from++

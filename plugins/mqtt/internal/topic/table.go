@@ -6,7 +6,7 @@ import "slices"
 
 // Table maps filters to values. The zero value is empty.
 type Table[V any] struct {
-	topics  map[string][]V // filters without wildcards
+	topics  map[string][]V // the values of the filters that have no wildcards
 	filters []entry[V]
 }
 
@@ -27,7 +27,7 @@ func (t *Table[V]) Add(filter string, v V) {
 	t.topics[filter] = append(t.topics[filter], v)
 }
 
-// Remove deletes the values of a filter for which gone returns true.
+// Remove deletes a filter's values if the callback returns true for them.
 func (t *Table[V]) Remove(filter string, gone func(V) bool) {
 	if HasWildcard(filter) {
 		t.filters = slices.DeleteFunc(t.filters, func(e entry[V]) bool { return e.filter == filter && gone(e.value) })
