@@ -130,7 +130,7 @@ func newTransport() *pipe.Transport {
 	return pipe.New(pipe.Clock(func() time.Time { return sampleTime }))
 }
 
-// counted adds the loss counter that the SDK would provide.
+// counted wraps the transport and supplies the loss counter that the SDK normally provides.
 type counted struct {
 	*pipe.Transport
 	lost *pluginapi.LossCounter
@@ -162,7 +162,7 @@ func (b *fixture) write(text string) {
 	}
 }
 
-// feedAll is like write, but then closes the input.
+// feedAll writes text to the input in the background, and then closes the input.
 func (b *fixture) feedAll(text string) {
 	go func() {
 		_, _ = b.in.WriteString(text)
@@ -201,7 +201,7 @@ func release(s pluginapi.Subscription, ds []pluginapi.Delivery) {
 	s.(pluginapi.Releaser).Release(hs)
 }
 
-// receiveToEOF is like all, but expects the input to end.
+// receiveToEOF is like the method all, but expects the input to end.
 func (b *fixture) receiveToEOF(s pluginapi.Subscription) ([]pluginapi.Delivery, []pluginapi.Report) {
 	b.t.Helper()
 	ds, rs, _, err := b.all(s)
@@ -211,7 +211,7 @@ func (b *fixture) receiveToEOF(s pluginapi.Subscription) ([]pluginapi.Delivery, 
 	return ds, rs
 }
 
-// publish publishes and waits for the receipts.
+// publish sends msgs and waits for their receipts.
 func (b *fixture) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	b.t.Helper()
 	return servicetest.Publish(b.ctx, b.t, b.conn, msgs...)

@@ -56,9 +56,9 @@ type loopbackUsage struct{ messages, bytes int }
 func (l *loopbackUsage) add(c *loopbackMessage)    { l.messages++; l.bytes += c.bytes }
 func (l *loopbackUsage) remove(c *loopbackMessage) { l.messages--; l.bytes -= c.bytes }
 
-// loopBack queues m for the subscriptions that read its key. It reports whether it
-// queued m, which it does not if there are none or if it returns a fault. The done
-// callback is called only for a queued message.
+// loopBack queues m for the subscriptions to its key, and reports whether it did. It reports false if
+// there is no such subscription, or if it returns a fault. The done callback is called only for a queued
+// message.
 func (sr *stdinReader) loopBack(m core.Message, p pluginapi.Purpose, done func(pluginapi.Receipt)) (bool, *core.Fault) {
 	var due dueReceipts
 	defer due.confirm()
@@ -92,7 +92,7 @@ func (sr *stdinReader) loopBack(m core.Message, p pluginapi.Purpose, done func(p
 	return true, nil
 }
 
-// delayReceipt makes the subscription delay r instead of its previous receipt.
+// delayReceipt makes r the subscription's delayed receipt, and stops delaying the previous one.
 func (s *subscription) delayReceipt(r *delayedReceipt, due *dueReceipts) {
 	if s.delayedReceipt != nil {
 		s.delayedReceipt.endDelay(due)
@@ -101,8 +101,8 @@ func (s *subscription) delayReceipt(r *delayedReceipt, due *dueReceipts) {
 	r.waitingSubs++
 }
 
-// endDelay records that one subscription has stopped delaying r. After the last one, it
-// adds r to the receipts to confirm.
+// endDelay records that one subscription has stopped delaying r. Once no subscription delays r, it
+// is added to the list of receipts to confirm.
 func (r *delayedReceipt) endDelay(due *dueReceipts) {
 	r.waitingSubs--
 	if r.waitingSubs == 0 {

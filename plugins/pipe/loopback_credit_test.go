@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// receiveWithoutCredit calls Receive with no room in the background, until stop is called.
+// receiveWithoutCredit keeps calling Receive with zero credit in the background, until stop is called.
 func receiveWithoutCredit(b *fixture, s pluginapi.Subscription) (stop func()) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	done := make(chan struct{})

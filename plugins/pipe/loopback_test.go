@@ -58,7 +58,7 @@ func TestLoopedCopy(t *testing.T) {
 	}
 }
 
-// A second Receive call proves that the host got the first batch, so that batch's loopback publishes are confirmed.
+// Loopback publishes are confirmed at the next Receive call, which proves that the host got their batch.
 func TestReceiptAtTheNextReceive(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")

@@ -237,7 +237,7 @@ func TestBlockedOutput(t *testing.T) {
 	publish := func(msgs []pluginapi.Outgoing) {
 		b.conn.Publish(b.ctx, msgs, func(_ int, r pluginapi.Receipt) { receipts <- r })
 	}
-	publish(msgs[:1]) // confirm one line first, since a larger write would block and confirm none
+	publish(msgs[:1]) // get one line confirmed first, since a larger write would block and confirm none
 	tally(<-receipts)
 	publish(msgs[1:])
 

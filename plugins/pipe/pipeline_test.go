@@ -75,7 +75,7 @@ func (s *stage) begin(files ...*os.File) {
 	}
 }
 
-// forwarding returns a service file that forwards messages from one key to another. set holds the pipe settings.
+// forwarding returns a service file that forwards messages between two keys, using the given pipe settings.
 func forwarding(from, to, set string) string {
 	return fmt.Sprintf(`
 endpoints:
@@ -277,7 +277,7 @@ subscriptions:
 	}
 	var err error
 	waittest.Until(t, "a write to the input fails", func() bool {
-		_, err = inW.WriteString("x") // one byte, so that the pipe cannot fill up
+		_, err = inW.WriteString("x") // write only one byte per try, so that the pipe cannot fill up
 		return err != nil
 	})
 	if !errors.Is(err, syscall.EPIPE) {

@@ -27,7 +27,7 @@ type lineScanner struct {
 	buf      []byte
 	start    int    // offset of the next line
 	scanned  int    // offset at which the search for a newline resumes
-	number   uint64 // lines returned so far, including oversized ones
+	number   uint64 // the number of lines returned so far, including oversized ones
 	bufInUse bool   // a returned line points into buf
 	skipped  int64  // bytes discarded so far from the current line, if it is oversized
 	eof      bool
@@ -61,8 +61,7 @@ func (l *lineScanner) next() (rawLine, bool) {
 	return rawLine{}, false
 }
 
-// cutLine returns the line that ends at offset end. The following line starts at offset
-// next.
+// cutLine returns the current line, given its end offset and the start offset of the following line.
 func (l *lineScanner) cutLine(end, next int) rawLine {
 	l.number++
 	r := rawLine{number: l.number, text: l.buf[l.start:end:end]}

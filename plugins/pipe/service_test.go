@@ -121,7 +121,7 @@ func parsed(t *testing.T, lines []string) []string {
 	return got
 }
 
-// copied formats a retry copy the way parsed does.
+// copied returns the line that the function parsed produces for a retry copy.
 func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }

@@ -18,16 +18,16 @@ import (
 
 var loopback = settings.Settings{Loopback: true}
 
-// A pipe has no acks, so settling a message can only print lines. At the end of the input, the host exits
-// once they are printed.
+// A pipe has no acks, so the only effect of settling a message is the lines that get printed. At the end of
+// the input, the host exits once those lines are printed.
 func TestSettlement(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		result     error
-		attempts   int // 0 sets no limit
+		attempts   int // the attempt limit, or 0 for none
 		deadLetter bool
 		printed    []string
-		logged     string // a log code that appears once
+		logged     string // a log code that must appear once
 	}{
 		{name: "ack", logged: "L-UNS"},
 		{name: "drop", result: host.Drop(errors.New("failed")), logged: "L-UNS"},

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// Limits on read-ahead. maxQueued and maxQueuedBytes limit the lines queued for a
-// subscription without credit while lines are read for another subscription. maxReports
-// limits the reports of bad lines that wait for the next Receive.
+// Limits on read-ahead. A subscription without credit still queues lines while input is read for other
+// subscriptions, up to maxQueued lines or maxQueuedBytes. At most maxReports reports of bad lines wait for
+// the next Receive.
 const (
 	maxQueued      = 64
 	maxQueuedBytes = 1 << 20
@@ -51,7 +51,7 @@ type stdinReader struct {
 	closed        bool
 	inputEnded    bool        // the input reached EOF or failed
 	readFault     *core.Fault // why the input failed; nil after EOF
-	abortFault    *core.Fault // if set, subscriptions fail with it at once
+	abortFault    *core.Fault // if set, every subscription fails with this fault at once
 	reports       []pluginapi.Report
 	sequences     sequences
 	loopbackUsage loopbackUsage
@@ -243,7 +243,7 @@ func (sr *stdinReader) endInput(err error) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	if sr.ctx.Err() != nil {
-		return // record nothing: close canceled the read, and the input itself has not ended
+		return // the read was canceled by shutdown, so the input itself has not ended
 	}
 	sr.inputEnded = true
 	if err != nil {

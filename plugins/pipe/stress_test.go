@@ -23,7 +23,7 @@ func numberedLine(b []byte, i int) []byte {
 
 // The input is larger than the memory limit. Every line arrives, in order.
 func TestLongInputPassesInBoundedMemory(t *testing.T) {
-	const lines, limit = 150_000, 100 // MiB
+	const lines, limit = 150_000, 100 // limit is the memory limit, in MiB
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
 	s := newStage(t, plainFilter)

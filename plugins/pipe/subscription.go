@@ -28,7 +28,7 @@ type subscription struct {
 	caughtUp    bool                 // the host was told that the input has ended, and nothing has been delivered since
 
 	loopbackQueue  []*loopbackMessage
-	sentLoopbacks  []*loopbackMessage // the last batch's loopback messages; they have reached the host by the next Receive
+	sentLoopbacks  []*loopbackMessage // the last batch's loopback messages, which count as sent at the next Receive
 	delayedReceipt *delayedReceipt    // the receipt that stays unconfirmed until its message reaches the host; may be nil
 	stopped        bool               // the subscription has stopped and accepts no more loopback messages
 }
@@ -100,9 +100,8 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	}
 }
 
-// beginReceive starts a Receive call. The previous batch has been sent to the host by
-// now, so it adds the receipts of that batch's loopback messages to the list to
-// confirm.
+// beginReceive starts a Receive call. The host has the previous batch by now, so the receipts of that
+// batch's loopback messages are added to the list of receipts to confirm.
 func (s *subscription) beginReceive(due *dueReceipts) {
 	s.receiving = true
 	for _, l := range s.sentLoopbacks {
@@ -157,7 +156,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	switch {
 	case i.settings.Loopback && i.readFault == nil:
 		if !more() {
-			break // postpone CaughtUp until there is credit to deliver a new copy; see stopDelayingReceipt
+			break // delay CaughtUp until there is credit, since a retry copy may still need delivery
 		}
 		b.CaughtUp = !s.caughtUp
 		s.caughtUp = true

@@ -68,7 +68,7 @@ type writer struct {
 	sequences       sequences
 	buf             []byte
 	printing        []entry
-	timestampSecond int64 // the Unix time, in seconds, for which the timestamp field was formatted
+	timestampSecond int64 // the Unix time, in seconds, of the cached timestamp text
 	timestamp       []byte
 }
 
@@ -77,7 +77,7 @@ type writer struct {
 type entry struct {
 	message core.Message
 	done    func(pluginapi.Receipt)
-	end     int // offset in the buffer at which its line ends
+	end     int // the offset in the writer's buffer at which this message's line ends
 }
 
 func newWriter(out output, plain bool, now func() time.Time, log *slog.Logger, onFailure func(*core.Fault)) *writer {
@@ -124,7 +124,7 @@ func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginap
 	return nil
 }
 
-// run prints until it is closed.
+// run prints queued messages until the writer is closed.
 func (w *writer) run() {
 	defer close(w.done)
 	for w.nextBatch() {

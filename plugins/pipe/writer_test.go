@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// disk is a fake output that accepts room bytes, and then returns err.
+// disk is a fake output that accepts a limited number of bytes (its room field), and then returns err.
 type disk struct {
 	mu   sync.Mutex
 	room int
@@ -158,7 +158,7 @@ func TestPermanentWriteErrorIsNotRetried(t *testing.T) {
 	})
 }
 
-// When the context of close ends, the writer stops waiting for disk space.
+// When the context passed to writer.close ends, the writer stops waiting for disk space.
 func TestCloseDuringAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{room: 1, err: syscall.ENOSPC}
