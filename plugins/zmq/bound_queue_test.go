@@ -32,7 +32,7 @@ func TestPeerThatAsksForAuthenticationIsDisconnected(t *testing.T) {
 	t.Run("peer hangs up after the greeting", func(t *testing.T) {
 		b := newBystander(t, binds(settings.PatternQueue, anyPort))
 		p := dialRaw(t, b.reader.address())
-		p.writeRaw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // libzmq hangs up if our greeting names a different mechanism
+		p.writeRaw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // imitate libzmq, which hangs up here if the mechanisms differ
 		p.nc.Close()
 		waittest.Until(t, "the peer is logged", func() bool {
 			return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "PLAIN, CURVE")) == 1

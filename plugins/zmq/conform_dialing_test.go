@@ -102,7 +102,7 @@ func TestConformanceSending(t *testing.T) {
 			reader.respond(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
 			set := dials(pattern, reader.address())
 			if pattern == settings.PatternFanOut {
-				set.SendQueueBytes = 256 << 20 // the suite's largest message would fill the default queue, and a fan-out then drops messages
+				set.SendQueueBytes = 256 << 20 // the suite's largest message would fill the default queue and cause drops
 			}
 			plugintest.Run(t, plugintest.Subject{
 				Path: pluginPath(t), Settings: set, SendOnly: true,

@@ -53,7 +53,7 @@ func (a *askers) ask(ctx context.Context, at plugintest.Place, messages []core.M
 		if err == nil || n > 0 || ctx.Err() != nil {
 			return err
 		}
-		<-c.gone // the connection was already closed; reconnect once its reader has noticed
+		<-c.gone // the connection was already closed; wait for its reader to exit, then reconnect
 	}
 }
 

@@ -20,7 +20,7 @@ type conn struct {
 	lifecycleMu sync.Mutex // held while the socket is opened, reopened or closed
 
 	mu         sync.Mutex // guards the fields below
-	socket     *socket    // nil during a reopen, after a failed one, and after Close
+	socket     *socket    // the open socket; nil during a reopen, after a failed reopen, and after Close
 	openErr    error      // why the last reopen failed
 	hasSent    bool       // the socket was used for a publish or request
 	sub        *subscription
@@ -80,7 +80,7 @@ func (c *conn) socketForSend() *socket {
 	return c.socket
 }
 
-// checkSocket returns a fault that explains why s is nil, or nil if s is set.
+// checkSocket returns nil if s is set. Otherwise it returns a fault that explains why there is no socket.
 func (c *conn) checkSocket(s *socket, op string) *core.Fault {
 	if s != nil {
 		return nil

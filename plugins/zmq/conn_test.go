@@ -111,7 +111,7 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-// A bound queue or fan-out can publish to its own subscription, even before that is open.
+// A bound queue or fan-out can publish to its own subscription, even before the subscription is opened.
 func TestBoundEndpointPublishesToItself(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		t.Run(pattern, func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestBindToAddressInUseIsRefused(t *testing.T) {
 // A restarted plugin binds the port that the system chose before. The port also stays the same when
 // Subscribe reopens a socket that Connect had opened for sending.
 func TestResumeKeepsTheChosenPort(t *testing.T) {
-	port := freeport.Hold(t) // no other process can take it while the socket is reopened
+	port := freeport.Hold(t) // reserve the port, so that no other process takes it while the socket is reopened
 	address := fmt.Sprint("tcp://127.0.0.1:", port)
 	b, err := resume(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{}, fmt.Append(nil, "zmq 1 port ", port))
 	if err != nil {
@@ -231,7 +231,7 @@ func TestSubscribeAfterPublishIsRefused(t *testing.T) {
 	}
 }
 
-// Closing a subscription loses its queued messages and logs the loss. It can then be opened again.
+// Closing a subscription discards its queued messages and logs the loss. The subscription can then be reopened.
 func TestSubscribeAgain(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	s := b.subscribe("jobs")
@@ -287,7 +287,7 @@ func TestClosedEndpointRefusesPublishAndSubscribe(t *testing.T) {
 	}
 }
 
-// If Subscribe cannot reopen the socket for reading, every call reports the cause until it is fixed.
+// If Subscribe cannot reopen the socket for reading, every call returns that error until the cause is fixed.
 func TestFailedReopenIsReportedAndRetried(t *testing.T) {
 	outer := tempdir.Short(t)
 	folder := filepath.Join(outer, "run")

@@ -89,7 +89,7 @@ func (f *flood) count(s pluginapi.ReceiptStatus) (n int) {
 	return n
 }
 
-// handled is the set of message numbers that readers have received.
+// handled is the set of message numbers that the readers have received.
 type handled map[int]bool
 
 // receive receives and records n messages.
@@ -110,7 +110,7 @@ func (h handled) add(b *fixture, m *core.Message) {
 	h[i] = true
 }
 
-// receiveUnless receives and records one message. It returns false instead if the payload equals last.
+// receiveUnless receives one message. If it has the given payload, the result is false. Otherwise it is recorded.
 func (h handled) receiveUnless(b *fixture, s pluginapi.Subscription, last string) bool {
 	b.t.Helper()
 	m := &b.take(s, 1)[0].Message

@@ -46,7 +46,7 @@ func heldPort(t testing.TB) string {
 // undialed is an address for endpoints that never open a socket to it.
 const undialed = "tcp://127.0.0.1:1"
 
-// pluginPath builds the plugin.
+// pluginPath builds the plugin and returns the path of its executable.
 func pluginPath(t *testing.T) string {
 	t.Helper()
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq")
@@ -58,7 +58,7 @@ func configure(t testing.TB, set settings.Settings, log io.Writer) pluginapi.End
 	return servicetest.Configure(t, zmq.New(), set, nil, log)
 }
 
-// counting gives a transport a loss counter.
+// counting wraps a transport and supplies it with a loss counter.
 type counting struct {
 	pluginapi.Transport
 	lost *pluginapi.LossCounter
@@ -94,13 +94,13 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *fixture {
 	return b
 }
 
-// resume is like connect, but passes the resume state of an earlier connection.
+// resume is like the function connect, but passes the resume state of an earlier connection.
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
 	return connectVia(t, nil, set, u, state)
 }
 
-// connectVia is like resume, but opens connections with dial. If dial is nil, it uses real sockets.
+// connectVia is like the function resume, but takes a dial function. If dial is nil, it uses real sockets.
 func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
 	b := &fixture{t: t, log: &logtest.Log{}}
@@ -179,7 +179,7 @@ func (b *fixture) expectNothing(s pluginapi.Subscription) {
 	}
 }
 
-// publish publishes and waits for the receipts.
+// publish sends msgs and waits for their receipts.
 func (b *fixture) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	b.t.Helper()
 	return servicetest.Publish(b.ctx, b.t, b.conn, msgs...)

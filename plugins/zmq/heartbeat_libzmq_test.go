@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// backlogSender connects with a backlog of 30 kB messages. It reports whether the
-// connection outlasted its heartbeat timeout.
+// backlogSender is a Python script that connects with a backlog of 30 kB messages. It reports whether the
+// connection outlasted the script's heartbeat timeout.
 const backlogSender = `
 s = ctx.socket(zmq.PUSH)
 s.heartbeat_ivl, s.heartbeat_timeout, s.reconnect_ivl = 500, 2000, -1

@@ -74,8 +74,8 @@ func TestFirstPingInTheReadBufferIsAnsweredWhileHandlersAreBusy(t *testing.T) {
 	}
 }
 
-// A ZMTP 3.0 peer may reject a heartbeat. A heartbeat also resets the connection of a sender that has
-// already closed its socket.
+// The plugin must not ping such a sender. A ZMTP 3.0 peer may reject a ping, and a ping resets the
+// connection if the sender has already closed its socket.
 func TestSenderWithoutHeartbeatsIsSentNothingWhileHandlersAreBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
@@ -106,7 +106,7 @@ func TestIPCSenderIsKeptAliveWithoutAPingOnlyIfItSpeaksZMTP31(t *testing.T) {
 	}
 }
 
-// zmtp31 raises the version in a greeting from 3.0 to 3.1.
+// zmtp31 is a connection that rewrites the ZMTP version in its outgoing greeting from 3.0 to 3.1.
 type zmtp31 struct{ net.Conn }
 
 func (c zmtp31) Write(b []byte) (int, error) {

@@ -21,7 +21,7 @@ type publishCase struct {
 	reader  string // the name of the endpoint's subscription, or "" if it has none
 	to      string
 	want    string // words that the refusal must contain, or "" if publishing is allowed
-	own     bool   // the message returns to the endpoint's own subscription
+	own     bool   // the message is delivered to the endpoint's own subscription
 	exactly bool   // the receiving subscription's name equals the destination's
 }
 
@@ -103,8 +103,8 @@ func TestInspectDestinations(t *testing.T) {
 	}
 }
 
-// Inspect cannot distinguish a request from an application's publish, so it only warns that
-// the endpoint supports nothing but requests.
+// Inspect cannot tell a request from an ordinary publish. So it warns, instead of failing, that this
+// endpoint can send only requests.
 func TestInspectRequests(t *testing.T) {
 	_, dial := sides(settings.PatternRPC)
 	got := configure(t, dial, nil).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{

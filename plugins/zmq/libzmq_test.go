@@ -58,8 +58,8 @@ say(n)
 threading.Event().wait()
 `
 
-// On a disconnect, libzmq itself loses its 8 KiB encoding buffer. If it binds, it also loses the
-// queue for that peer (ZMQ_SNDHWM).
+// These are the numbers of messages that libzmq itself can lose on a disconnect. It loses its 8 KiB encoding
+// buffer and, if it is the side that binds, its queue for that peer (ZMQ_SNDHWM).
 const (
 	engineMessages = 8<<10/200 + 1
 	queueMessages  = 1000

@@ -25,7 +25,7 @@ type testPeer interface {
 	// request. A PUB first waits for a subscriber.
 	put(name, payload string, headers ...string)
 	got(n int) []string // waits for n further messages
-	rest() []string     // waits until no more messages arrive
+	rest() []string     // returns the remaining messages, once no more arrive
 	awaitDisconnect()   // waits until a connecting peer has noticed a disconnect
 	close()
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// rawPeer is a peer whose bytes the test writes.
+// rawPeer is a peer that the test controls byte by byte.
 type rawPeer struct {
 	t    *testing.T
 	nc   net.Conn
@@ -302,7 +302,7 @@ func TestEmptyFramesAreHandled(t *testing.T) {
 		pattern string
 		kind    zmq4.SocketType
 		odd     [][]string
-		want    []string // the expected deliveries; nil if the odd messages are dropped
+		want    []string // the deliveries expected for the messages in odd; nil if they are dropped
 	}{
 		"queue":   {settings.PatternQueue, zmq4.Push, [][]string{{""}, {"", ""}, {"", "", "", ""}}, []string{" ", " ", " "}},
 		"fan-out": {settings.PatternFanOut, zmq4.Pub, [][]string{{""}, {"", ""}}, nil},

@@ -124,9 +124,8 @@ func (d *dealer) send(ctx context.Context, r *request, m *core.Message) (<-chan 
 	return writeFailed, nil
 }
 
-// sendReserve is how long before a request's deadline we stop looking for a peer. The
-// margin lets the caller learn that the request was not sent. After a plain timeout,
-// the caller would have to assume that it was.
+// sendReserve is how long before a request's deadline we stop looking for a peer. The margin lets us report
+// that the request was not sent. After a plain timeout, the caller could not rule out that it was sent.
 const sendReserve = 100 * time.Millisecond
 
 // sendContext returns the context for finding a peer. It ends before ctx, by
@@ -139,7 +138,7 @@ func sendContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/10, sendReserve)))
 }
 
-// await waits for the reply. resend is true if the peer disconnected before the request
+// await waits for the reply. The resend result is true if the peer disconnected before the request
 // was fully written.
 func (d *dealer) await(ctx context.Context, r *request, writeFailed <-chan pluginapi.Receipt) (_ core.Message, resend bool, f *core.Fault) {
 	select {

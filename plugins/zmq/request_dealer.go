@@ -40,12 +40,12 @@ type dealer struct {
 	budget *zmtp.Budget // limits the memory that all peers together use for large replies
 
 	lastID  atomic.Uint64
-	skipped atomic.Uint64 // unmatched or unreadable replies
+	skipped atomic.Uint64 // the number of unmatched or unreadable replies
 
 	unreadableLog loglimit.Limiter
 
 	mu      sync.Mutex
-	waiting map[string]*request // by correlation id
+	waiting map[string]*request // the pending requests, by correlation id
 	peers   map[*peering.Peer]struct{}
 	closed  bool
 }
@@ -53,8 +53,8 @@ type dealer struct {
 // request is a pending request.
 type request struct {
 	id           string
-	reply        chan core.Message              // capacity 1
-	failure      chan *core.Fault               // why no reply will come; capacity 1
+	reply        chan core.Message              // receives the reply; has capacity 1
+	failure      chan *core.Fault               // receives a fault if no reply will come; has capacity 1
 	peer         *peering.Peer                  // the peer that the request was sent to; nil until assign is called
 	earlyReplies map[*peering.Peer]core.Message // replies that arrived before the request's peer was recorded
 }
@@ -142,7 +142,7 @@ func (d *dealer) matchReply(p *peering.Peer, id string, m *core.Message) bool {
 	case r == nil || r.peer != nil && r.peer != p:
 		return false
 	case r.peer == p:
-		d.complete(r, m.Clone()) // the read buffer is reused
+		d.complete(r, m.Clone()) // clone the reply, because the read buffer is reused
 	case r.earlyReplies == nil:
 		r.earlyReplies = map[*peering.Peer]core.Message{p: m.Clone()}
 	default:

@@ -102,7 +102,7 @@ func untilAttempt(n uint64, err error) func(*host.Message[[]byte]) error {
 	}
 }
 
-// begin starts the host. If the subscription binds, begin also connects the sending peer.
+// begin starts the host. If the subscription binds, the sending peer is then connected too.
 func (s *service) begin() {
 	s.t.Helper()
 	s.Start()
@@ -121,7 +121,7 @@ func (s *service) address(e *host.Endpoint) string {
 	return as[0]
 }
 
-// put sends to the subscription.
+// put sends a message from the test peer to the service's subscription.
 func (s *service) put(payload string, headers ...string) {
 	s.t.Helper()
 	if s.from.pattern == settings.PatternRPC {
@@ -131,7 +131,7 @@ func (s *service) put(payload string, headers ...string) {
 	s.sender.put(s.from.reads, payload, headers...)
 }
 
-// run formats a handler run as AwaitRuns does.
+// run returns the string that AwaitRuns reports for one handler run.
 func (s *service) run(attempt int, payload string) string {
 	return fmt.Sprintf("%s %d %s", s.from.reads, attempt, payload)
 }

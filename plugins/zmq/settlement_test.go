@@ -224,7 +224,7 @@ func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
 	}
 }
 
-// The retries would go to this process's own queue, which closes with it. So shutdown neither waits for
+// Delayed retries would go to this process's own queue, which is lost on exit. So shutdown neither waits for
 // them nor sends them early.
 func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	t.Parallel()

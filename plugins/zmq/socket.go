@@ -76,7 +76,7 @@ func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte,
 		s.boundAddress.Store(&bound)
 	}
 	if err := s.awaitSubscribers(ctx); err != nil {
-		_ = s.close(context.WithoutCancel(ctx)) // nothing was published that could be lost
+		_ = s.close(context.WithoutCancel(ctx)) // ignore the error, because nothing has been published yet
 		return nil, err
 	}
 	return s, nil
@@ -194,7 +194,7 @@ func (s *socket) awaitSubscribers(ctx context.Context) error {
 // a half-close and stop sending.
 func (s *socket) stopReading() {
 	s.stopped.Store(true)
-	s.peers.StopListening() // called first, so that the disconnects caused by Stop are not reported as lost peers
+	s.peers.StopListening() // do this first, so that the disconnects below are not reported as lost peers
 	s.intake.Stop()
 }
 

@@ -38,8 +38,8 @@ func connectToNobody(t *testing.T, set settings.Settings) *fixture {
 	return b
 }
 
-// connectToPipe connects an endpoint to an in-memory peer of the given kind, which reads
-// only when the test does. With no kind, the peer does not start the handshake.
+// connectToPipe connects an endpoint to an in-memory peer of the given socket type. The peer reads only
+// when the test asks it to. If kind is empty, the peer does not start the handshake.
 func connectToPipe(t *testing.T, set settings.Settings, u pluginapi.Usage, kind zmq4.SocketType) (*fixture, *rawPeer) {
 	t.Helper()
 	near, far := zmqtest.Pipe(t)

@@ -45,7 +45,7 @@ type batch struct {
 	wireBytes  int   // estimated size of the batch in an RPC message
 	lastSize   int   // estimated size of the last message
 	memory     *batchMemory
-	memoryUsed bool // a delivery points into b.memory, so that memory must be handed over with the batch
+	memoryUsed bool // a delivery points into b.memory, which must stay valid until the batch is released
 }
 
 // batchMemory owns the memory that one batch's deliveries point into.
@@ -104,8 +104,8 @@ func (b *batch) begin(room pluginapi.Room) {
 	}
 }
 
-// full reports whether the batch has used up its credit, or another message like the
-// last would not fit.
+// full reports whether the batch has used up its credit, or has no room for another message as large as
+// the last one.
 func (b *batch) full() bool {
 	return len(b.out) >= b.room.Messages || b.bytes >= b.room.Bytes || b.wireBytes > 0 && b.wireBytes+b.lastSize > maxBatchBytes
 }
@@ -217,8 +217,8 @@ func (b *batch) add(f *feed, copyFrames bool) {
 	b.addSize(&d.Message)
 }
 
-// rejectOversize marks d as undecodable and drops its payload and headers if they
-// exceed limit bytes. The reply-to header that we added is kept and not counted.
+// rejectOversize marks d as undecodable, and drops its payload and headers, if together they exceed the
+// given limit. The reply-to header that we added is kept and not counted.
 func (f *feed) rejectOversize(d *pluginapi.Delivery, limit int64) {
 	m, added := &d.Message, 0
 	if f.in.opts.Source.ReplyTo {

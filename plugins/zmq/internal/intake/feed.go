@@ -59,8 +59,8 @@ func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 	return f
 }
 
-// useBudget charges the reader's large messages to the intake's budget. Closing stop
-// cancels a wait for the budget.
+// useBudget makes the reader's large messages count against the intake's memory budget. Closing the stop
+// channel cancels any wait for memory.
 func (f *feed) useBudget(stop <-chan struct{}) {
 	f.reader.SetBudget(zmtp.BudgetOptions{
 		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, Disconnect: f.peer.Close,

@@ -45,7 +45,7 @@ type fixture struct {
 	peers []*peering.Peer
 }
 
-// listen accepts peers until the test ends, and runs loop for each. A nil loop means Intake.Serve.
+// listen accepts peers until the test ends, and calls the loop function for each. A nil loop means Intake.Serve.
 func listen(t testing.TB, own zmq4.SocketType, o intake.Options, loop func(*peering.Peer, []byte) error) *fixture {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

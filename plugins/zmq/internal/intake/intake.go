@@ -64,7 +64,7 @@ type Intake struct {
 	feeds          map[*feed]struct{}
 	ready          readyList
 	loopback       loopback
-	loopbackStreak int // consecutive loopback deliveries that went ahead of the peers' messages
+	loopbackStreak int // the number of loopback messages delivered in a row ahead of the peers' messages
 	stopped        bool
 	undelivered    Undelivered
 	stopping       chan struct{}
@@ -73,8 +73,8 @@ type Intake struct {
 	counters counters
 }
 
-// Limits on the size of one read. With more than manyPeers peers, each read is limited
-// to turnBytes. The read buffers thus total 16 MiB with either 64 or 1024 peers.
+// Limits on the size of one read. When the peer count exceeds manyPeers, each read is limited to
+// turnBytes. The read buffers thus total 16 MiB with either 64 or 1024 peers.
 const (
 	manyPeers        = 64
 	maxRead          = 256 << 10

@@ -73,7 +73,7 @@ hear()
 	}
 }
 
-// The subscription is sent to each publisher. Messages from a publisher that ignores it are filtered here.
+// The intake sends its prefix to each publisher. If a publisher ignores it, the intake filters the messages itself.
 func TestOnlyThePrefixIsRead(t *testing.T) {
 	b := listen(t, zmq4.Sub, intake.Options{Source: intake.Source{Subscribe: true, Prefix: "events"}}, nil)
 	filters := zmqtest.Python(t, `

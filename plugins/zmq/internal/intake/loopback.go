@@ -27,13 +27,12 @@ const (
 	priorityPublishedBytes = maxPublishedBytes / 8
 )
 
-// Retry copies are delivered first, but regularly yield to one other message, so that a
-// subscription whose copies keep failing still gets new messages. They yield after a
-// streak of minCopyStreak deliveries, or of streakPerCopy deliveries per queued copy if
-// that is more.
+// Retry copies are delivered first. After a run of copies, one other message is let through, so that a
+// subscription whose copies keep failing still gets new messages. The length of that run is streakPerCopy
+// times the number of queued copies, and at least minCopyStreak.
 //
-// Each new message can fail and add a copy. To bound the queue, copies stop yielding
-// once it holds yieldMaxCopies or yieldMaxBytes.
+// Each new message can fail and add a copy. To bound the queue, no other messages are let through
+// once the copies reach yieldMaxCopies or yieldMaxBytes.
 const (
 	minCopyStreak  = 16
 	streakPerCopy  = 4
@@ -48,7 +47,7 @@ type loopback struct {
 	copies      fifo
 	published   fifo
 	feed        *feed
-	onReadyList bool // the loopback queue is already waiting in Intake's ready list for its turn
+	onReadyList bool // the loopback queue is on the Intake's ready list
 }
 
 // PublishLoopback queues a clone of m for this subscription. It never blocks. It
@@ -125,7 +124,7 @@ type fifo struct {
 
 func (q *fifo) len() int { return len(q.items) - q.head }
 
-// fits reports whether the queue is below both limits. The next message may take it
+// fits reports whether the queue is below both limits. The next message may still push the queue
 // over the byte limit.
 func (q *fifo) fits(messages int, bytes int64) bool { return q.len() < messages && q.bytes < bytes }
 

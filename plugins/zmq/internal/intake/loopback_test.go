@@ -103,8 +103,8 @@ func (b *fixture) flood(peers int) {
 	waittest.Until(b.t, "the peers have messages ready", func() bool { return b.in.Ready() == peers })
 }
 
-// If a bound queue sent its copies through its own socket, it would deadlock. The window would fill with
-// deliveries that wait for their copies, and the socket with new messages.
+// If a bound queue sent retry copies through its own socket, it would deadlock: new messages would fill the
+// socket, and deliveries that wait for their copies to be sent would fill the window.
 func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 	// With n copies waiting, one new message is admitted per 4n copies. So about sqrt(total/2) new messages
 	// get through, which must exceed the minimum checked below.

@@ -81,8 +81,8 @@ func (in *Intake) takeCopies(b *batch) {
 	}
 }
 
-// nextFeed returns the next ready feed, or nil, and whether it is the only one. It
-// first adds any application messages that have priority to b.
+// nextFeed returns the next ready feed, or nil, and reports whether no other feed is ready. Before that,
+// it adds loopback application messages to b if they have priority.
 func (in *Intake) nextFeed(b *batch) (f *feed, alone bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -106,8 +106,8 @@ func (in *Intake) popReady() *feed {
 	return f
 }
 
-// endTurn puts f back on the ready list if it has more messages, and otherwise lets it
-// read again.
+// endTurn puts f back on the ready list if f has more buffered messages. Otherwise it lets f read from
+// its connection again.
 func (in *Intake) endTurn(f *feed, more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

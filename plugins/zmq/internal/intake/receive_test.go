@@ -105,7 +105,7 @@ func TestReceiveEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// A batch grows until it fills one protocol frame to the host.
+// A batch grows until it fills one frame of the plugin protocol.
 func TestBatchesFillAFrame(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	for _, c := range []struct{ size, count, least, most int }{

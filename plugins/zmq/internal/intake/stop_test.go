@@ -29,7 +29,7 @@ func TestStopCountsUndeliveredMessages(t *testing.T) {
 	b.texts(1, pluginapi.Room{Messages: 1, Bytes: 1 << 20})
 	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	raw := message.Append(nil, &core.Message{Payload: make([]byte, 1000)}, "jobs")
-	p.write(raw) // still unread when Stop is called
+	p.write(raw) // this message is still unread when Stop is called
 	loopback(t, b.in, "own", pluginapi.PurposeApplication)
 	loopback(t, b.in, "copy", pluginapi.PurposeRetry)
 	b.in.Stop()
@@ -39,7 +39,7 @@ func TestStopCountsUndeliveredMessages(t *testing.T) {
 			t.Errorf("the peer read %v, want EOF", err)
 		}
 	}
-	p.send("jobs", "m5") // in flight during the shutdown
+	p.send("jobs", "m5") // this message arrives during the shutdown
 	p.write(raw[:700])
 	for _, r := range []*remote{p, idle} {
 		r.nc.Close()

@@ -43,8 +43,8 @@ func (d *Decoder) Decode(frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(nil, frames, m)
 }
 
-// DecodeWith is like Decode, but puts the header extra first in the list and drops
-// received headers with the same name. m has that header even after a fault.
+// DecodeWith is like Decode, but puts the given header first in the list, and drops received headers
+// with the same name. m gets that header even if DecodeWith returns a fault.
 func (d *Decoder) DecodeWith(extra core.Header, frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(&extra, frames, m)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// Decode accepts everything that RustStream's reader does. Headers keep their case and their order.
+// Decode accepts every message that RustStream's reader accepts. Headers keep their case and their order.
 func TestDecode(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte

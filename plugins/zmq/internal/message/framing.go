@@ -65,7 +65,7 @@ func (f Framing) Prepare(m *core.Message, name string) (*core.Message, *core.Fau
 }
 
 func parseFrames(payload []byte) (frames [][]byte, ok bool) {
-	if bytes.Count(payload, []byte{','}) >= zmtp.MaxFrames { // checked before parsing, to bound the memory that parsing uses
+	if bytes.Count(payload, []byte{','}) >= zmtp.MaxFrames { // count the frames before parsing, to bound memory use
 		return nil, false
 	}
 	err := json.Unmarshal(payload, &frames)
@@ -100,8 +100,8 @@ func (f Framing) AppendHead(dst []byte, m *core.Message, name string) []byte {
 	return zmtp.AppendHead(dst, len(m.Payload), false)
 }
 
-// FirstFrame returns the frame of a prepared message that subscriptions match. It
-// can be a large payload, so the result shares m's memory and must not be kept.
+// FirstFrame returns the first frame of a prepared message, which subscribers' prefixes are matched against.
+// That frame can be a large payload, so the result shares m's memory and must not be kept.
 func (f Framing) FirstFrame(m *core.Message) string {
 	if !f.Plain() {
 		return m.Name

@@ -29,8 +29,7 @@ func (p *Peering) Close(ctx context.Context) error {
 	if monitor.Await(ctx, p.closed) {
 		return nil
 	}
-	// ctx has ended, which makes shutdown close the connections. Give their goroutines
-	// time to exit.
+	// ctx has ended, so p.shutdown is now closing the connections. Give their goroutines time to exit.
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
 	defer cancel()
 	if monitor.Await(grace, p.closed) {

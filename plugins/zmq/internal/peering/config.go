@@ -22,9 +22,9 @@ const (
 type Config struct {
 	Bind    *Address
 	Connect []Address // addresses to dial, and to redial after a disconnect
-	Resume  []byte    // the result of an earlier Peering's Resume
+	Resume  []byte    // the state that an earlier Peering's Resume method returned
 
-	Handshake        zmtp.Options     // handshake options; the Peering sets their Accepted field for each connection
+	Handshake        zmtp.Options     // handshake options; the Peering sets Accepted for each connection
 	HandshakeTimeout time.Duration    // timeout for the dial and handshake together; 0 means DefaultHandshakeTimeout
 	MaxPeers         int              // limit on accepted connections, including handshakes; 0 means DefaultMaxPeers
 	Limits           sendqueue.Limits // limits of each peer's send queue

@@ -107,7 +107,7 @@ func (l *linkTracker) markDialFailed(i int, err error) {
 // for other errors.
 func problemKey(err error) string {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return "lookup" // not the error text, which can name a different local port each time
+		return "lookup" // use a fixed key, because the error text can name a different local port each time
 	}
 	if _, ok := errors.AsType[*zmtp.HandshakeError](err); ok {
 		return unwrapNetError(err).Error()
@@ -115,8 +115,8 @@ func problemKey(err error) string {
 	return ""
 }
 
-// report calls onLink until it has passed on the latest state. Only one goroutine calls
-// it at a time, without holding the lock.
+// report calls onLink with the link state, and repeats the call if the state has changed meanwhile. Only one
+// goroutine calls onLink at a time, without holding the lock.
 func (l *linkTracker) report() {
 	if l.onLink == nil {
 		return

@@ -76,9 +76,9 @@ func (p *Peer) HungUp() bool {
 // watchState is the watcher's state for one peer.
 type watchState struct {
 	lastPing       time.Time
-	lastSignOfLife time.Time // when bytes were last seen waiting in the socket, or this process resumed from a pause
+	lastSignOfLife time.Time // when unread bytes were last seen, or when this process last resumed from a pause
 	lastProbe      time.Time
-	stuckSince     time.Time // since when sent data has gone unacknowledged; zero if none is outstanding
+	stuckSince     time.Time // when sent data was first seen unacknowledged; zero if none is outstanding
 }
 
 // watch sends PINGs, closes silent peers and flushes deferred log lines. It wakes for
@@ -153,7 +153,7 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 		}
 	}
 	if heartbeat > 0 {
-		if now.Sub(w.lastPing) >= 2*heartbeat { // this process was paused and missed a PING, so the peer's silence is not its fault
+		if now.Sub(w.lastPing) >= 2*heartbeat { // this process was paused and skipped a PING, so excuse the peer's silence
 			w.lastSignOfLife = now
 		}
 		if now.Sub(w.lastPing) >= heartbeat {
@@ -192,9 +192,9 @@ func (w *watchState) lastSeen(peer *Peer) time.Time {
 	return seen
 }
 
-// isStuck records one TCP probe and reports whether data has been unacknowledged for at
-// least limit. age is the time since the last acknowledgement. A large age alone proves
-// nothing, because the data may just have been sent after a long idle period.
+// isStuck records one TCP probe, and reports whether data has been unacknowledged for the given limit.
+// The age argument is the time since the last TCP ack. A large age alone proves nothing, because the data
+// may just have been sent after a long idle period.
 func (w *watchState) isStuck(age time.Duration, outstanding bool, limit time.Duration, now time.Time) bool {
 	switch {
 	case !outstanding:

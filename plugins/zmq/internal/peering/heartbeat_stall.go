@@ -30,18 +30,18 @@ const peekBytes = 1 << 20
 // 3.0 peer that has not sent a PING, because some of those reject heartbeats.
 type stallState struct {
 	mu                sync.Mutex
-	firstPingAt       time.Time     // zero until a PING is seen
-	stalledBeforePing time.Duration // time spent not reading before the first PING; reset once the peer is known not to have timed out
+	firstPingAt       time.Time     // when the peer's first PING was seen; zero until then
+	stalledBeforePing time.Duration // how long we stopped reading before the first PING; see notePing
 	lastSearched      bufferState   // state of the socket buffer when it was last searched for a PING
 }
 
-// bufferState detects whether a socket buffer has changed.
+// bufferState is a snapshot of a socket buffer, used to detect changes.
 type bufferState struct {
 	lastRead int64
 	bytes    int
 }
 
-// AddStallTime records that the peer was not read for d.
+// AddStallTime records that we did not read from the peer for the duration d.
 func (p *Peer) AddStallTime(d time.Duration) {
 	p.stall.mu.Lock()
 	defer p.stall.mu.Unlock()
@@ -50,15 +50,14 @@ func (p *Peer) AddStallTime(d time.Duration) {
 	}
 }
 
-// KeepAlive records that the peer was not read for d, and sends a PONG if the peer may
-// need one. The goroutine that reads from the peer calls it periodically while it
-// cannot read. pingBuffered is true if the bytes that were read but not yet parsed
-// contain a PING.
+// KeepAlive records that we did not read from the peer for the duration d, and sends a PONG if the peer may
+// need one. The goroutine that reads from the peer calls it periodically while it cannot read. pingBuffered
+// is true if the bytes that were read but not yet parsed contain a PING.
 func (p *Peer) KeepAlive(d time.Duration, pingBuffered bool) {
 	p.AddStallTime(d)
 	_, ipc := p.Conn.NetConn().(*net.UnixConn)
 	switch {
-	case ipc && p.HungUp(): // writing to a closed peer would fail and close our read side, losing unread messages
+	case ipc && p.HungUp(): // a failed write would close our read side and lose unread messages
 		return
 	case pingBuffered || p.hasPinged() || p.socketHasPing():
 		p.notePing()
@@ -85,10 +84,9 @@ func (p *Peer) socketHasPing() bool {
 	return !same && now.bytes > 0 && zmtp.HasPing(peek(p.Conn.NetConn(), min(now.bytes, peekBytes)))
 }
 
-// notePing records that the peer sends PINGs and is about to get a PONG. A peer that
-// has already timed out answers our first PONG with a TCP reset. If the peer is still
-// connected minPeerTimeout later, it did not time out, so notePing clears the recorded
-// stall.
+// notePing records that the peer sends PINGs and is about to get a PONG. A peer that has already timed out
+// answers our first PONG with a TCP reset. So if the peer is still connected minPeerTimeout later, it did not
+// time out, and notePing clears the recorded stall time.
 func (p *Peer) notePing() {
 	s := &p.stall
 	s.mu.Lock()

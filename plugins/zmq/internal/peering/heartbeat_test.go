@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// ping is a PING command with a TTL in tenths of a second, as RFC 37 encodes it.
+// ping returns a PING command with a TTL in tenths of a second, as RFC 37 encodes it.
 func ping(tenths byte, context string) string {
 	return string([]byte{4, byte(7 + len(context))}) + "\x04PING" + string([]byte{0, tenths}) + context
 }
@@ -104,7 +104,7 @@ func TestPeerWithUnreadBytesDoesNotTimeOut(t *testing.T) {
 	}
 }
 
-// watch checks a peer with a heartbeat of one second, on a clock that the test advances.
+// watch runs the heartbeat checks on a peer, with a one-second interval and a clock that the test advances.
 type watch struct {
 	watchState
 	peer *Peer

@@ -25,8 +25,8 @@ type listener struct {
 	once      sync.Once
 }
 
-// listen listens on a. For port 0 it first tries the port saved in resume, so that
-// peers can reconnect after a restart.
+// listen opens a listener on the address a. For port 0, it first tries the port saved in the resume state,
+// so that peers can reconnect after a restart.
 func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*listener, *core.Fault) {
 	if a.Network == IPC {
 		return listenIPC(ctx, a)
@@ -81,7 +81,7 @@ func (l *listener) resume() []byte {
 	return fmt.Appendf(nil, resumeFormat, l.address.Port)
 }
 
-// previousPort returns the port saved in resume, or 0.
+// previousPort returns the port saved in the resume state, or 0.
 func previousPort(resume []byte) uint16 {
 	var port uint16
 	if _, err := fmt.Sscanf(string(resume), resumeFormat, &port); err != nil {
@@ -90,8 +90,8 @@ func previousPort(resume []byte) uint16 {
 	return port
 }
 
-// close stops listening. It removes the socket file first. Once the socket is closed,
-// another process's new file could get the same inode and be mistaken for ours.
+// close stops listening. It removes the socket file before closing the socket. In the other order, another
+// process's new file could get the same inode and be mistaken for ours.
 func (l *listener) close(log *slog.Logger) {
 	l.once.Do(func() {
 		if l.file != nil {

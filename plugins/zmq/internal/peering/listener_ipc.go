@@ -23,7 +23,7 @@ import (
 // stale socket refuses a dial, and a live one accepts it at once.
 const (
 	probeTimeout = 2 * time.Second
-	ipcTries     = 5 // bind attempts, in case other processes race for the path
+	ipcTries     = 5 // the number of bind attempts, in case other processes race for the path
 	lockTimeout  = 2 * time.Second
 	lockRetry    = 2 * time.Millisecond
 )

@@ -25,7 +25,7 @@ func TestChosenPortsAreKept(t *testing.T) {
 		t.Fatalf("addresses = %s, resume state = %q", first.Addresses(), first.Resume())
 	}
 
-	port := freeport.Hold(t) // another process could take the first listener's port once it is free
+	port := freeport.Hold(t) // use a reserved port, since another process could take the first listener's
 	address, resume := fmt.Sprint("tcp://127.0.0.1:", port), fmt.Append(nil, "zmq 1 port ", port)
 	again := func(c *Config) { c.Resume = resume }
 	second := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:*", again))

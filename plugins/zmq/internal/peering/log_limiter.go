@@ -18,7 +18,7 @@ func (l *logLimiters) all() [5]*loglimit.Limiter {
 	return [...]*loglimit.Limiter{&l.accept, &l.tooMany, &l.handshake, &l.dropped, &l.timedOut}
 }
 
-// logLimited calls write now if l allows it, and otherwise wakes the watcher to call it later.
+// logLimited runs the write callback now if the limiter allows it. Otherwise the watcher goroutine runs it later.
 func (p *Peering) logLimited(l *loglimit.Limiter, write func(times int)) {
 	if l.Hold(slog.LevelWarn, write) > 0 {
 		monitor.Signal(p.wake)

@@ -17,7 +17,7 @@ type Peer struct {
 	Conn      *zmtp.Conn
 	Out       *sendqueue.Queue
 	Remote    string // the peer's address, for logs
-	DialIndex int    // index in Config.Connect, or -1 if accepted
+	DialIndex int    // the peer's index in Config.Connect, or -1 if the peer dialed us
 
 	ctx         context.Context
 	cancel      context.CancelCauseFunc
@@ -36,7 +36,7 @@ func NewPeer(conn *zmtp.Conn, out *sendqueue.Queue, remote string, dialIndex int
 	return &Peer{Conn: conn, Out: out, Remote: remote, DialIndex: dialIndex, ctx: ctx, cancel: cancel, connectedAt: time.Now()}
 }
 
-// Context returns a context that Close cancels with its cause.
+// Context returns a context that is canceled when the peer is closed, with the cause given to Close.
 func (p *Peer) Context() context.Context { return p.ctx }
 
 // Cause returns why the peer was closed, or nil while it is open.

@@ -8,10 +8,9 @@ import "github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 // reader. It answers PINGs, and notices a disconnect without waiting for the next
 // write.
 //
-// It passes every other command and message to handle, and the frames are valid only
-// during that call. It calls afterBatch once all frames from one read are handled. It
-// returns the error from handle or from the connection, which Config.Serve can return
-// unchanged.
+// It passes every other command and message to the handle callback. The frames are valid only during
+// that call. It calls afterBatch once all frames from one read are handled. It returns the callback's
+// or the connection's error, which Config.Serve can return unchanged.
 func (p *Peer) Read(handle func(f *zmtp.Frames) error, afterBatch func()) error {
 	r := p.Conn.Reader()
 	defer r.Close()

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// listenAndRead starts a listener. It sends each message and command that it reads to events, and each
-// peer's final error to ended.
+// listenAndRead starts a listener. The events channel receives each message and command that is read, and
+// the ended channel receives each peer's final error.
 func listenAndRead(t *testing.T, own zmq4.SocketType) (s *fixture, events chan string, ended chan error) {
 	events, ended = make(chan string, 100), make(chan error, 100)
 	handle := func(f *zmtp.Frames) error {
@@ -61,7 +61,7 @@ func TestReadReturnsWhyThePeerEnded(t *testing.T) {
 	}
 }
 
-// Read passes each message and command to handle, except for PINGs, which it answers itself.
+// Read passes each message and command to its first callback, except for PINGs, which it answers itself.
 // When the buffered data is used up, it calls the second callback.
 func TestReadPassesFramesToHandleInOrder(t *testing.T) {
 	s, events, ended := listenAndRead(t, zmq4.Dealer)

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollReadable is the poll events for unread bytes or a closed connection.
+// pollReadable is the mask of poll events for unread bytes or a closed connection.
 const pollReadable = unix.POLLIN | pollHungUp
 
-// poll returns which of events are pending on nc, without blocking.
+// poll returns those of the given events that are pending on nc, without blocking.
 func poll(nc net.Conn, events int16) (int16, error) {
 	var got int16
 	err := withFD(nc, func(fd int) error {

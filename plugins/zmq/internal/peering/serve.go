@@ -46,7 +46,7 @@ func (p *Peering) handshake(ctx context.Context, nc net.Conn, remote string, dia
 func (p *Peering) serve(peer *Peer) error {
 	err := p.config.Serve(peer)
 	if cause := peer.Cause(); cause != nil {
-		err = cause // the read error is only a consequence of the close
+		err = cause // the read failed only because the peer was closed, so report that cause
 	}
 	switch {
 	case err == nil && p.acceptCtx.Err() != nil:

@@ -12,7 +12,7 @@ import (
 // maxPath is the maximum length of a socket path: 108 bytes, less the terminating zero.
 const maxPath = 107
 
-// pollHungUp is the poll events for a connection that is closed, half-closed or broken.
+// pollHungUp is the mask of poll events for a connection that is closed, half-closed or broken.
 const pollHungUp = unix.POLLRDHUP | unix.POLLHUP | unix.POLLERR
 
 // peerPID returns the process id of the peer, or 0 if it is unknown.
@@ -31,10 +31,9 @@ func peerPID(nc *net.UnixConn) int {
 	return pid
 }
 
-// lastAckAge returns the time since the last TCP acknowledgement, and whether sent data
-// is unacknowledged. outstanding is false if the peer's receive window is closed. Such
-// a peer is just not reading, and the kernel's own zero-window probes detect if it
-// dies.
+// lastAckAge returns the time since the last TCP acknowledgement, and whether sent data is unacknowledged.
+// The second result is false if the peer's receive window is closed. Such a peer is just not reading, and
+// the kernel's own zero-window probes will notice if it dies.
 func lastAckAge(nc net.Conn) (age time.Duration, outstanding bool) {
 	if _, ok := nc.(*net.TCPConn); !ok {
 		return 0, false

@@ -20,7 +20,7 @@ const (
 // pending is a message in the backlog.
 type pending struct {
 	message  core.Message
-	unsent   *sendqueue.Unsent // set instead of message if it was taken back from a peer's queue
+	unsent   *sendqueue.Unsent // a message taken back from a peer's queue; if set, the message field is unused
 	ticket   sendqueue.Ticket
 	size     int64
 	queuedAt time.Time
@@ -34,9 +34,8 @@ func (p *pending) name() string {
 	return p.message.Name
 }
 
-// backlog is a FIFO of messages that are not in any peer's queue yet. While no peer is
-// connected, they expire after timeout. The owner's mutex guards all fields except
-// onTimeout.
+// backlog is a FIFO of messages that are not in any peer's queue yet. While no peer is connected, they
+// expire after the backlog's timeout. The owner's mutex guards all fields except onTimeout.
 type backlog struct {
 	timeout   time.Duration
 	onTimeout func() // called when the first message expires
@@ -51,7 +50,7 @@ type backlog struct {
 
 func (b *backlog) len() int { return len(b.list) - b.first }
 
-// fits reports whether another size bytes are within the limits.
+// fits reports whether the backlog has room for a message of the given size.
 func (b *backlog) fits(size int64) bool {
 	n := b.len()
 	return n == 0 || n < maxWaiting && b.bytes+size <= maxWaitingBytes
@@ -68,8 +67,8 @@ func (b *backlog) push(m *core.Message, t sendqueue.Ticket) bool {
 	return true
 }
 
-// pushFront inserts messages taken back from a peer at the front. It ignores the
-// limits, because they were already accepted.
+// pushFront puts messages that were taken back from a peer at the front of the backlog. It ignores the
+// limits, because those messages were already accepted.
 func (b *backlog) pushFront(unsent []sendqueue.Unsent) {
 	if len(unsent) == 0 {
 		return

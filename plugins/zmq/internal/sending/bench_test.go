@@ -18,7 +18,7 @@ import (
 // window limits the messages that wait for a receipt, as a host does.
 const window = 1024
 
-// paced publishes b.N messages, with at most window of them waiting for a receipt.
+// paced publishes b.N messages. The constant window limits how many may wait for a receipt.
 func paced(b *testing.B, size int, publish func(m *core.Message, t sendqueue.Ticket)) {
 	free := make(chan struct{}, window)
 	for range window {

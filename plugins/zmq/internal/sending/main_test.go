@@ -106,7 +106,7 @@ func listen(tb testing.TB, kind zmq4.SocketType, limits sendqueue.Limits, serve 
 	return listenFor(tb, 100*time.Millisecond, kind, limits, serve)
 }
 
-// listenFor is like listen, but sets how long Close waits for the send queues to drain.
+// listenFor is like the function listen, but sets how long Close waits for the send queues to drain.
 func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits sendqueue.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	a, err := peering.ParseAddress("tcp://127.0.0.1:0", true)
@@ -133,7 +133,7 @@ func (b *server) close(tb testing.TB) {
 	}
 }
 
-// remote is a test peer that reads only on request.
+// remote is a test peer that reads only when the test asks it to.
 type remote struct {
 	conn   *zmtp.Conn
 	f      zmtp.Frames

@@ -36,7 +36,7 @@ type Pub struct {
 	drained         chan struct{} // signaled during Close when the backlog is empty
 	closing         bool
 	losses          losses
-	sequence        int // number of the last message, used as its Ticket.Index
+	sequence        int // the number of the latest message, used as its Ticket.Index
 
 	pumping         bool
 	wake            chan struct{}  // wakes the pump, the goroutine that sends the backlog
@@ -51,9 +51,9 @@ type subscriber struct {
 	filter        filter
 	subscribed    bool // the peer has sent at least one subscription
 	dropped       uint64
-	unloggedDrops uint64 // drops that have not been logged yet
+	unloggedDrops uint64 // the number of dropped messages that have not been logged yet
 	progress      subscriberProgress
-	memoryStall   struct { // progress tracking for updateStuckTime
+	memoryStall   struct { // tracks how long this subscriber's queue has made no progress
 		progress  int64
 		checkedAt time.Time
 		stuckFor  time.Duration
@@ -133,8 +133,8 @@ func (p *Pub) detach(s *subscriber, cause error) {
 	line.log(p.config)
 }
 
-// hasAudience reports whether messages may be sent, which is when the endpoint binds or
-// a peer has subscribed. Until then, messages wait in the backlog. p.mu must be held.
+// hasAudience reports whether messages may be sent: either the endpoint binds, or a peer has subscribed.
+// Until then, messages wait in the backlog. p.mu must be held.
 func (p *Pub) hasAudience() bool {
 	if p.config.Dials == 0 {
 		return true
@@ -208,8 +208,7 @@ func (p *Pub) fanOut(m *core.Message) bool {
 	return routed
 }
 
-// queuedReceipt returns the receipt for a message that was queued, or that had no
-// subscriber if routed is false.
+// queuedReceipt returns the confirmation for a published message. Pass false if no subscriber matched it.
 func queuedReceipt(routed bool) pluginapi.Receipt {
 	return pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: !routed}
 }

@@ -19,7 +19,7 @@ var errTooManyPrefixes = errors.New("the peer subscribes to more than 65536 pref
 // counted (RFC 29). The zero value matches nothing.
 type filter struct {
 	counts  map[string]int
-	lengths []lengthCount // the distinct prefix lengths in ascending order, which matches tries in turn
+	lengths []lengthCount // the distinct prefix lengths, ascending; a lookup tries each length in turn
 	bytes   int
 }
 

@@ -11,10 +11,10 @@ import (
 // memory that others need.
 var errStalledMidMessage = errors.New("the subscriber stalled mid-message and send_total_bytes is reached")
 
-// makeRoom tries to fit another size bytes within Config.TotalBytes, and reports
-// whether they fit. It drops the queued messages of the subscribers that are furthest
-// behind. Messages that are being written cannot be dropped, so as a last resort it
-// closes a subscriber that has stalled in a write. p.mu must be held.
+// makeRoom tries to free enough of Config.TotalBytes for a message of the given size, and reports whether it
+// succeeded. It drops the queued messages of the subscribers that are furthest behind. Messages that are
+// being written cannot be dropped, so as a last resort it closes a subscriber that has stalled in a write.
+// p.mu must be held.
 func (p *Pub) makeRoom(size int) bool {
 	for p.exceedsTotal(size) {
 		s := p.furthestBehind(false, func(*subscriber) bool { return true })
@@ -35,7 +35,7 @@ func (p *Pub) makeRoom(size int) bool {
 	return false
 }
 
-// exceedsTotal reports whether another size bytes would exceed Config.TotalBytes. A
+// exceedsTotal reports whether adding a message of the given size would exceed Config.TotalBytes. A
 // single message of any size is allowed.
 func (p *Pub) exceedsTotal(size int) bool {
 	used := p.config.Memory.Used()
@@ -62,9 +62,8 @@ func (s *subscriber) hasQueued() bool {
 	return n > 0
 }
 
-// updateStuckTime checks the subscriber's progress and returns how long it has made
-// none. Each call adds at most maxStep, because this process may have been paused since
-// the previous call.
+// updateStuckTime returns how long the subscriber has made no progress. Each call adds at most maxStep to
+// that time, because this process may have been paused since the previous call.
 func (s *subscriber) updateStuckTime(now time.Time, maxStep time.Duration) time.Duration {
 	h := &s.memoryStall
 	h.stuckFor += min(now.Sub(h.checkedAt), maxStep)

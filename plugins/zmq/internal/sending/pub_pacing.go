@@ -20,9 +20,9 @@ import (
 // fall behind now and then.
 const stallTimeout = 200 * time.Millisecond
 
-// maxBlockingAge limits how long a message may wait at the head of the backlog while
-// some subscribers want only other topics, because their messages are stuck behind it.
-// It is the time needed to read the host's 8 MiB publish window at 16 MiB/s.
+// maxBlockingAge limits how long a message may wait at the head of the backlog while there are subscribers
+// to other topics, whose messages it holds up. The value is the time needed to read the host's 8 MiB
+// publish window at 16 MiB/s.
 const maxBlockingAge = 500 * time.Millisecond
 
 // pacing holds a Pub's timeouts and the state of its periodic progress checks.
@@ -31,25 +31,24 @@ type pacing struct {
 	maxAge       time.Duration
 	round        uint64
 
-	lastCheck time.Time // time of the last check
-	resumedAt time.Time // time of the last check that followed a process pause
+	lastCheck time.Time // when the subscribers' progress was last checked
+	resumedAt time.Time // when a check last found that this process had been paused
 }
 
 func (c *pacing) tickInterval() time.Duration { return c.stallTimeout / 20 }
 
-// pausedFor estimates for how much of the gap between two ticks this process was not
-// running. A paused process writes nothing, so that time does not count against
-// subscribers.
+// pausedFor estimates how long this process was paused, given the time between two ticks. A paused
+// process writes nothing, so that time does not count against subscribers.
 func (c *pacing) pausedFor(gap time.Duration) time.Duration { return max(0, gap-2*c.tickInterval()) }
 
-// readerState classifies a subscriber whose queue is more than half full. The publisher
-// waits for such a subscriber only if its state is reading.
+// readerState classifies a subscriber whose queue is more than half full. The publisher waits for such a
+// subscriber only if it is neither stalled nor slow.
 type readerState int
 
 const (
 	reading readerState = iota
-	stalled             // the subscriber accepted no bytes for stallTimeout; ends when it accepts some
-	slow                // the subscriber delayed others for too long; ends when it catches up
+	stalled             // the subscriber accepted no bytes for stallTimeout, and none since
+	slow                // the subscriber delayed the others for too long, and has not caught up yet
 )
 
 // subscriberProgress tracks how fast a subscriber reads. The Pub's mutex guards it.
@@ -58,24 +57,24 @@ type subscriberProgress struct {
 	free           sendqueue.Free // cached free space in the subscriber's queue; the real space can be larger
 	writtenAtStall uint64         // Queue.Written when the subscriber became stalled
 	queueProgress  int64          // Queue.Progress at the last check
-	round          uint64         // pacing.round at the last check
+	round          uint64         // the number of the last check that looked at this subscriber (pacing.round)
 	progressAt     time.Time      // when Queue.Progress last changed
 	delayUsed      time.Duration  // how much of the delay budget is used; see stallTimeout
 	delaying       bool           // the subscriber is delaying a message that others have room for
 	delayUpdated   time.Time      // when delayUsed was last updated
 	written        uint64         // Queue.Written when the queue was last found full
-	prevWritten    uint64         // the value of p.written at the last startDelay call
-	writtenAt      time.Time      // when startDelay last saw the written field change
+	prevWritten    uint64         // the value of the field above at the last startDelay call
+	writtenAt      time.Time      // when startDelay last saw that more bytes had been written
 }
 
-// underHalf reports whether the cached free space shows that the queue stays at most
-// half full with another size bytes.
+// underHalf reports whether the queue would stay at most half full with a message of the given size. It
+// uses only the cached free space.
 func (s *subscriber) underHalf(size int) bool {
 	return s.progress.free.HalfMessages > 0 && s.progress.free.HalfBytes >= int64(size)
 }
 
-// level returns the level of the subscriber's queue. It avoids locking the queue if
-// underHalf is true.
+// level returns how full the subscriber's queue would be with a message of the given size. It avoids
+// locking the queue if underHalf is true.
 func (s *subscriber) level(size int) (sendqueue.Level, uint64) {
 	if s.underHalf(size) {
 		return sendqueue.UnderHalf, 0
@@ -141,9 +140,9 @@ func (p *Pub) shouldWaitForFull() bool {
 	return delay
 }
 
-// startDelay reports whether the subscriber may delay a message, and starts timing the
-// delay if so. limit is the delay budget. The subscriber may not delay a message if it
-// has used up the budget, or has accepted no bytes for a quarter of that time.
+// startDelay reports whether the subscriber may delay a message, and starts timing the delay if so. The
+// limit argument is the delay budget. The answer is no if the subscriber has used up that budget, or has
+// accepted no bytes for a quarter of that time.
 func (p *subscriberProgress) startDelay(limit time.Duration, now time.Time) bool {
 	if p.written != p.prevWritten || p.writtenAt.IsZero() {
 		p.prevWritten, p.writtenAt = p.written, now
@@ -168,9 +167,8 @@ func (p *subscriberProgress) endDelay(c *pacing, now time.Time) {
 	p.delayUpdated, p.delaying = now, false
 }
 
-// isReading reports whether the publisher should wait for this subscriber. written is
-// the current Queue.Written. A stalled subscriber counts as reading again once that
-// value changes.
+// isReading reports whether the publisher should wait for this subscriber. Pass it the current
+// Queue.Written. A stalled subscriber counts as reading again once that value changes.
 func (p *subscriberProgress) isReading(written uint64) bool {
 	if p.state == stalled && written != p.writtenAtStall {
 		p.state = reading

@@ -133,8 +133,8 @@ func TestPubBurst(t *testing.T) {
 	}
 }
 
-// Publishing waits once for a stalled subscriber, then drops its messages without waiting.
-// When the subscriber reads again, no more messages are dropped.
+// Publishing waits for a stalled subscriber only once. After that, the subscriber's messages are dropped
+// without waiting, until it reads again.
 func TestPubWaitsOnceForAStalledSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})

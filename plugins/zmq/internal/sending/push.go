@@ -31,7 +31,7 @@ type Push struct {
 	next      int // index in members of the next peer to try
 	backlog   backlog
 	stall     stallTimer
-	detaching int // number of Detach calls that are collecting unsent messages; sending pauses meanwhile to keep order
+	detaching int // the number of running Detach calls; sending pauses meanwhile, to keep the order
 	closing   bool
 	closed    bool
 	drained   chan struct{} // signaled during Close when the backlog is empty
@@ -85,8 +85,7 @@ func (p *Push) Detach(peer *peering.Peer, cause error) {
 	}
 	p.detaching++
 	p.mu.Unlock()
-	// Abort waits for the writer goroutine, which may need p.mu in onRoom. So call it
-	// without the lock.
+	// Call Abort without p.mu. Abort waits for the writer goroutine, which may need that lock in onRoom.
 	unsent := peer.Out.Abort(cause)
 	p.mu.Lock()
 	p.detaching--

@@ -20,11 +20,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// pair is both ends of one Unix socket connection to the Push.
+// pair holds both ends of one Unix socket connection to the Push under test.
 type pair struct {
 	peer     *peering.Peer
 	far      *remote
-	reads    bool     // the far end reads from the start, not only in the final check
+	reads    bool     // if false, the far end reads nothing until the final check
 	received chan int // the message numbers that the far end read; closed on disconnect
 	done     chan struct{}
 }

@@ -61,7 +61,7 @@ func (p *Push) reassignStalled() {
 		if now.Sub(m.writtenAt) >= p.stall.after && p.otherHasRoom(m) {
 			p.backlog.pushFront(m.peer.Out.TakeBack())
 			left, _ := m.peer.Out.Depth()
-			m.full = left > 0 // only a completed write resets m.full, so with an empty queue it would stay set forever
+			m.full = left > 0 // clear the flag if the queue is now empty, since no completed write would clear it
 		}
 	}
 	p.flush()

@@ -159,7 +159,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	push.Publish(text("jobs", "last"), r.ticket(n))
 	alive.expect(t, "last")
 	came := alive.drain()
-	before := r.count(pluginapi.ReceiptConfirmed) - 1 // not counting the message "last"
+	before := r.count(pluginapi.ReceiptConfirmed) - 1 // subtract the receipt for the message "last"
 	dead.close()
 	r.await(t, n+1)
 	var got []string

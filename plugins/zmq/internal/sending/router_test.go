@@ -28,7 +28,7 @@ type routed struct {
 	mu         sync.Mutex
 	identities [][]byte
 	refused    []error
-	watch      bool // read from peers to notice disconnects; if false, just wait for Close
+	watch      bool // if true, read from peers to notice disconnects; if false, just wait for Close
 }
 
 func newRouted(tb testing.TB, watch bool, limits sendqueue.Limits) *routed {

@@ -145,9 +145,9 @@ func (q *Queue) TakeBack() []Unsent {
 	return unsent
 }
 
-// OldestShared returns the Ticket.Index of the oldest message that is being written. If
-// inFlight is false, it looks at the oldest message that is still waiting instead. It
-// reports false if that message does not exist or is not shared.
+// OldestShared returns the Ticket.Index of the oldest message that is being written. If inFlight is false,
+// it looks at the oldest waiting message instead. It reports false if there is no such message, or if that
+// message was not added by PushShared.
 func (q *Queue) OldestShared(inFlight bool) (i int, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

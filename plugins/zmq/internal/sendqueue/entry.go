@@ -4,14 +4,14 @@ package sendqueue
 
 import "unsafe"
 
-// entry is one queued message. On the wire it is head followed by tail.
+// entry is one queued message. Its bytes on the wire are the head field followed by the tail field.
 type entry struct {
 	head       []byte  // the first part of the message, stored in a chunk
 	chunk      *chunk  // the chunk that holds head; nil if head is empty
-	offset     int     // offset of head in chunk
-	tail       []byte  // the rest of the message, written from its original memory
-	shared     *Shared // the owner of tail, if any
-	fromShared bool    // added by PushShared, so it is dropped instead of rerouted if the peer is lost
+	offset     int     // the offset of e.head in its chunk
+	tail       []byte  // the rest of the message, which is written without being copied
+	shared     *Shared // the shared buffer that e.tail points into, or nil
+	fromShared bool    // PushShared added the message, so it is dropped, not rerouted, if the peer is lost
 	size       int     // bytes on the wire
 	name       string
 	ticket     Ticket
@@ -48,7 +48,7 @@ func (u *Unsent) Ticket() Ticket { return u.ticket }
 // Size returns the size of the message on the wire.
 func (u *Unsent) Size() int { return len(u.head) + len(u.payload) }
 
-// toUnsent converts e to an Unsent, copying head out of its chunk.
+// toUnsent converts e to an Unsent, copying e.head out of its chunk.
 func (e *entry) toUnsent() Unsent {
 	return Unsent{head: append([]byte(nil), e.head...), payload: e.tail, name: e.name, ticket: e.ticket}
 }

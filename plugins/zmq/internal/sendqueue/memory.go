@@ -43,7 +43,7 @@ func (m *Memory) Used() int64 { return m.used.Load() }
 // queue.
 type chunk struct {
 	buf  []byte
-	refs int // queued messages in this chunk
+	refs int // the number of queued messages in this chunk
 }
 
 // getChunk returns an empty chunk with room for at least size bytes.
@@ -73,8 +73,8 @@ type Shared struct {
 	refs   atomic.Int32
 }
 
-// NewShared returns a Shared that holds the output of encode, which must append at most
-// size bytes. The caller owns one reference.
+// NewShared returns a Shared that holds the output of the encode callback, which must not append more
+// than the given size. The caller owns one reference.
 func (m *Memory) NewShared(size int, encode func(dst []byte) []byte) *Shared {
 	s := m.getShared(size)
 	s.bytes = encode(s.bytes[:0])
@@ -94,8 +94,8 @@ func (m *Memory) getShared(size int) *Shared {
 	return &Shared{memory: m, bytes: make([]byte, 0, size)}
 }
 
-// classOf returns the size class for size bytes and its capacity. It returns -1 and
-// size if size is too large to pool.
+// classOf returns the size class for a buffer of the given size, and that class's capacity. For a size
+// that is too large to pool, it returns -1 and the size itself.
 func classOf(size int) (class, capacity int) {
 	switch {
 	case size <= 1<<minClassBits:

@@ -86,21 +86,21 @@ type Queue struct {
 
 	mu           sync.Mutex
 	workReady    sync.Cond // wakes the writer
-	idle         bool      // the writer waits for work
+	idle         bool      // the writer is waiting for work
 	waiting      ring
 	bytes        int64  // total size of the waiting messages
 	currentChunk *chunk // the chunk that new messages are encoded into
 	commands     []byte // encoded commands, written before the next message
-	full         bool   // a message was rejected; call onRoom when there is room
-	overHalf     bool   // Level reported more than half full; call onRoom when that ends
+	full         bool   // a message was rejected, so onRoom must be called when there is room
+	overHalf     bool   // Level reported more than half full, so onRoom must be called when that ends
 	onRoom       func()
-	firstWritten int // bytes already written of the first waiting message
+	firstWritten int // how many bytes of the first waiting message are already written
 	written      uint64
-	inFlight     int // messages in the writer's current batch
+	inFlight     int // the number of messages in the writer's current batch
 	closing      bool
 	ended        bool
 	cause        error // why the queue ended
-	lost         int   // shared messages that were not fully written
+	lost         int   // the number of shared messages that were not fully written
 	freedBytes   int64 // bytes freed but not yet subtracted from Memory.Used
 
 	aborted chan struct{} // closed by Abort
@@ -235,9 +235,9 @@ type Free struct {
 	Bytes, HalfBytes       int64
 }
 
-// Level returns how full the queue would be with another size bytes. It also returns
-// the current free space and the value of Written. If the level is OverHalf or Full,
-// the OnRoom callback runs once the level falls.
+// Level returns how full the queue would be with a message of the given size. It also returns the
+// current free space and the value of Written. If the level is OverHalf or Full, the OnRoom callback runs
+// once the level falls.
 func (q *Queue) Level(size int) (Level, Free, uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -275,8 +275,8 @@ func (q *Queue) Depth() (messages int, bytes int64) {
 	return q.waiting.len(), q.bytes
 }
 
-// admit reports whether the queue accepts another size bytes, and sets q.full if they
-// do not fit. q.mu must be held.
+// admit reports whether the queue accepts a message of the given size, and sets q.full if the message
+// does not fit. q.mu must be held.
 func (q *Queue) admit(size int64) bool {
 	if q.ended || q.closing {
 		return false
@@ -288,7 +288,7 @@ func (q *Queue) admit(size int64) bool {
 	return true
 }
 
-// fits reports whether another size bytes are within the limits. q.mu must be held.
+// fits reports whether a message of the given size is within the limits. q.mu must be held.
 func (q *Queue) fits(size int64) bool {
 	n := q.waiting.len()
 	return n == 0 || n < q.limits.Messages && q.bytes < q.limits.Bytes && q.bytes+size <= q.limits.Bytes

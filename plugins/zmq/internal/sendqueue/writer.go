@@ -37,7 +37,7 @@ func (w *writeBatch) init() {
 	}
 }
 
-// writeTo writes as much of segments as the kernel accepts without blocking.
+// writeTo writes as many of the segments' bytes as the kernel accepts without blocking.
 func writeTo(fd int, segments [][]byte) (n int, err error) {
 	for {
 		if len(segments) == 1 {

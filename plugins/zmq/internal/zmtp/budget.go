@@ -14,10 +14,9 @@ import (
 // DefaultBudget has room for two messages of the maximum size.
 const DefaultBudget = 128 << 20
 
-// Limits for a peer whose partly received message holds some of the budget while other
-// readers wait. The peer is disconnected if it sends nothing for maxSilence. It is also
-// disconnected if the message takes more than slowGrace longer than it would at
-// minRate, a speed that any network achieves.
+// These limits apply to a peer whose partly received message holds budget that other readers are waiting for.
+// The peer is disconnected if it sends nothing for maxSilence. It is also disconnected if it falls more than
+// slowGrace behind a transfer at minRate, a speed that any network achieves.
 const (
 	maxSilence = 3 * time.Second
 	slowGrace  = 5 * time.Second
@@ -42,7 +41,7 @@ type Budget struct {
 
 	mu      sync.Mutex
 	used    int64
-	claims  []*claim      // oldest first
+	claims  []*claim      // the readers' claims, oldest first
 	changed chan struct{} // closed when memory is released; nil while no reader waits
 }
 
@@ -140,7 +139,7 @@ func (b *Budget) tryAcquire(c *claim, n int64) (changed <-chan struct{}, disconn
 	return nil, nil
 }
 
-// findSlowPeer returns the Disconnect function of the first holder that is too slow, or
+// findSlowPeer returns the Disconnect function of the first peer that holds budget and is too slow, or
 // nil. b.mu must be held.
 func (b *Budget) findSlowPeer() func(error) {
 	for _, c := range b.claims {

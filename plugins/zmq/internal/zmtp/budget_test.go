@@ -18,7 +18,7 @@ import (
 // budgetReader is a Reader that uses a shared Budget, together with its peer.
 type budgetReader struct {
 	peer  net.Conn
-	got   chan int   // sizes of messages
+	got   chan int   // receives the size of each message that was read
 	err   chan error // the error that ended the reader
 	ended chan error // the error that the budget passed to Disconnect
 	stop  chan struct{}
@@ -52,12 +52,12 @@ func newBudgetReader(t *testing.T, b *zmtp.Budget) *budgetReader {
 	return s
 }
 
-// send writes without waiting.
+// send writes b to the reader in the background.
 func (s *budgetReader) send(b []byte) {
 	go func() { _, _ = s.peer.Write(b) }() // fails if the reader has been disconnected
 }
 
-// large returns the header of a frame of size bytes, followed by the first sent bytes of its body.
+// large returns a frame header that announces size bytes, followed by a body of the length given by sent.
 func large(size, sent int) []byte {
 	return append(zmtp.AppendHead(nil, size, false), make([]byte, sent)...)
 }

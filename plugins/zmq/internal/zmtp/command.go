@@ -63,7 +63,7 @@ const (
 	subscribeByte   = 1
 )
 
-// AppendSubscribe appends a message that subscribes to prefix, or unsubscribes if on is
+// AppendSubscribe appends a message that subscribes to prefix, or unsubscribes if the last argument is
 // false. Both ZMTP 3.0 and 3.1 peers understand it.
 func AppendSubscribe(dst []byte, prefix string, on bool) []byte {
 	dst = AppendHead(dst, 1+len(prefix), false)

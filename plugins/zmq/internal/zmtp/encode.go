@@ -27,8 +27,8 @@ func HeadSize(size int) int {
 	return shortHeadLen
 }
 
-// AppendHead appends the flags and length of a message frame with a body of size bytes.
-// more is true if another frame of the message follows.
+// AppendHead appends the flags and length of a message frame with a body of the given size.
+// The more argument is true if another frame of the message follows.
 func AppendHead(dst []byte, size int, more bool) []byte {
 	if more {
 		return appendHead(dst, flagMore, size)

@@ -38,8 +38,8 @@ func (e *HandshakeError) Error() string {
 // Unwrap returns the reason.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
-// handshakeError converts an error from zmq4 to a HandshakeError. As the reason it uses
-// a violation that the guard found, or else the reason why ctx ended, or else err.
+// handshakeError converts an error from zmq4 to a HandshakeError. It prefers more specific reasons over
+// err: first a violation that the guard found, then the reason why ctx ended.
 func (g *handshakeGuard) handshakeError(ctx context.Context, err error) *HandshakeError {
 	switch cause := context.Cause(ctx); {
 	case g.violation != nil:

@@ -68,7 +68,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// describeViaLoans is like describe, but borrows each message with Lend and releases it later.
+// describeViaLoans is like the function describe, but borrows each message with Lend and releases it later.
 func describeViaLoans(t *testing.T, r *zmtp.Reader) []string {
 	type lent struct {
 		loan zmtp.Loan

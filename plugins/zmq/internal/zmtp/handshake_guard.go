@@ -43,10 +43,10 @@ type handshakeGuard struct {
 
 	ctx      context.Context //nolint:containedctx // scoped to one call of Open
 	accepted bool            // the peer dialed us
-	sendAll  bool            // flush sends all output, without waiting for the peer to speak first
+	sendAll  bool            // stop holding back output to let the peer speak first
 	sent     int             // bytes written to the connection
 
-	out          []byte       // written by zmq4 and not yet sent
+	out          []byte       // output that zmq4 has written and that is not sent yet
 	validated    []byte       // validated input that zmq4 has not read yet
 	ready        readyCommand // the peer's READY
 	acceptsPongs bool         // the peer's version is 3.1 or later
@@ -165,7 +165,7 @@ func (g *handshakeGuard) readGreeting() error {
 			// signature.
 			stage := StageMechanism
 			if got == 0 {
-				stage = StageGreeting // probably a port probe
+				stage = StageGreeting // the peer sent nothing, so it is probably a port probe
 			}
 			return g.refuse(stage, "the peer hung up during the greeting: it does not speak ZMTP, or requires a mechanism other than NULL (PLAIN, CURVE), which is not supported: %w", io.EOF)
 		default:

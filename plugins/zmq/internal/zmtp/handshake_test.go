@@ -188,7 +188,7 @@ func TestHandshakeCancelled(t *testing.T) {
 		_, err := zmtp.Open(ctx, ours, zmtp.Options{Type: zmq4.Pull, MaxMessage: mib})
 		done <- err
 	}()
-	if _, err := io.ReadFull(peer, make([]byte, 64)); err != nil { // once its greeting is sent, Open waits for the peer's
+	if _, err := io.ReadFull(peer, make([]byte, 64)); err != nil { // read Open's greeting; Open then waits for the peer's
 		t.Fatal(err)
 	}
 	cancel()

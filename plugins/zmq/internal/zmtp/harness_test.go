@@ -74,8 +74,8 @@ func openPair(t testing.TB, own, other zmtp.Options) (a, b *zmtp.Conn) {
 	return a, b
 }
 
-// openAgainst performs a handshake with a peer that sends fixed bytes, and then
-// half-closes if ends is set. It also returns the bytes that the peer read.
+// openAgainst performs a handshake with a peer that sends fixed bytes. If the ends flag is true, the peer
+// then half-closes. The results include the bytes that the peer read.
 func openAgainst(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.Conn, received []byte, err error) {
 	t.Helper()
 	ours, peer := pair(t)

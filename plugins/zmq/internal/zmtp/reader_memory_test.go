@@ -74,7 +74,7 @@ func TestReaderGrowsByArrival(t *testing.T) {
 	}
 }
 
-// Small frames that follow a large frame in the same message must not cause it to be copied each time.
+// The reader must not copy a large frame again for each small frame that follows it in the same message.
 func TestReaderDoesNotRecopyALargeFrame(t *testing.T) {
 	const size = 4 * mib
 	begin := frames(strings.Repeat("f", size), "")
@@ -100,8 +100,8 @@ func TestReaderDoesNotRecopyALargeFrame(t *testing.T) {
 	}
 }
 
-// A lent message stays intact until its Loan is released, and any other message until Reader.Release.
-// Poison builds then overwrite the memory.
+// A lent message stays intact until its Loan is released. Any other message stays intact until Reader.Release.
+// After that, builds with the race detector or the poison tag overwrite the memory.
 func TestReaderLends(t *testing.T) {
 	ours, peer := pair(t)
 	r := zmtp.NewReader(ours, mib)

@@ -27,8 +27,8 @@ func sampleMessages() []core.Message {
 	return ms
 }
 
-// Given the recorded bytes of RustStream's PUSH, we decode its two messages, and send the same handshake
-// as its PULL.
+// The test replays the recorded bytes of RustStream's PUSH socket. The reader must decode both messages, and
+// send the same handshake as RustStream's PULL socket.
 func TestSampleRead(t *testing.T) {
 	c, received, err := openAgainst(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
 	if err != nil {

@@ -138,7 +138,7 @@ func compatibleTypes(localType zmq4.SocketType) string {
 	}
 }
 
-// isKnownType reports whether zmq4 supports t. It panics on other types.
+// isKnownType reports whether zmq4 supports t. zmq4 panics on any other type.
 func isKnownType(t zmq4.SocketType) bool {
 	switch t {
 	case zmq4.Pair, zmq4.Pub, zmq4.Sub, zmq4.Req, zmq4.Rep, zmq4.Dealer, zmq4.Router, zmq4.Pull, zmq4.Push, zmq4.XPub, zmq4.XSub:
