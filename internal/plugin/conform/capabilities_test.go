@@ -35,7 +35,7 @@ type transportConfig struct {
 func source(profiles ...core.Capabilities) settings.Source {
 	var src settings.Source
 	for _, c := range profiles {
-		c.Overcounts = c.Counts != core.CountNone // the memory broker counts every delivery
+		c.Overcounts = c.Counts != core.CountNone // the memory broker also counts prefetched, unhandled deliveries
 		src.Profiles = append(src.Profiles, settings.ProfileOf(c))
 	}
 	return src
@@ -188,7 +188,7 @@ func (k transportConfig) subject(b *memtest.Fixture) conform.Subject {
 	return s
 }
 
-// passes runs the cases whose ids begin with one of the prefixes. None may fail.
+// passes runs the cases whose IDs begin with one of the prefixes, and fails the test if any case fails.
 func passes(t *testing.T, s conform.Subject, prefixes string) {
 	t.Helper()
 	chosen := map[string]bool{}

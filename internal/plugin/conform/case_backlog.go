@@ -14,22 +14,22 @@ import (
 // countClockSkew allows for a counted_at that is rounded, or comes from the broker's clock.
 const countClockSkew = time.Second
 
-// backlogWatch follows the counts of a subscription through several plugin processes.
+// backlogWatch tracks a subscription's backlog count across plugin restarts.
 type backlogWatch struct {
 	t     *Trial
 	sub   *Sub
-	stats *transportpb.SubscriptionStats // the latest count with counted_at
-	slow  bool                           // the plugin must be restarted to get a fresh count in time
+	stats *transportpb.SubscriptionStats // the latest stats that had a counted_at timestamp
+	slow  bool                           // the plugin counts rarely, so it is restarted for each new count
 	// mayBeDeadLettered means that expired leases may have used up the broker's delivery limit.
 	mayBeDeadLettered bool
 }
 
-// caseBacklogIsComplete checks that the backlog includes a message in each state that longshore move
+// caseBacklogIsComplete checks that the backlog count includes every kind of message that "longshore move"
 // must wait for. It accepts any count above zero, because some brokers only estimate.
 func caseBacklogIsComplete(t *Trial) {
 	w := t.watchEmptyBacklog()
 	keys := t.Feed(w.sub.p, 1)
-	backoff.Sleep(t.Ctx, t.Subject.Quiet) // a receipt need not mean that the broker has the message
+	backoff.Sleep(t.Ctx, t.Subject.Quiet) // the broker may get the message some time after the receipt
 	w.expectCounted("an unread message", w.recount, hasMessages)
 
 	s := w.sub

@@ -44,7 +44,7 @@ func casePluginKilledUnderLoad(t *Trial) {
 		for _, d := range s.Take(n) {
 			seen[d.Key]++
 			if len(seen)%3 == 0 {
-				continue // left unsettled
+				continue // leave about every third delivery unsettled
 			}
 			s.Finish(d)
 			settled[d.Key] = true

@@ -18,8 +18,7 @@ func leakCases() []Case {
 const (
 	// The warm-up rounds fill caches and pools before the measured rounds.
 	leakWarmupRounds, leakRounds = 20, 200
-	// Out of every leakPeriod subscriptions, one receives a message and another is
-	// canceled.
+	// In every leakPeriod subscriptions, one receives a message and one is canceled.
 	leakPeriod = 10
 
 	// Growth up to these amounts is normal for a language runtime and does not count as
@@ -44,8 +43,8 @@ func caseNoSubscriptionLeak(t *Trial) {
 	warmThreads := before.threads
 	after := t.awaitResourcesFreed(p, before, t.runSubscribeCycles(p, leakRounds, feed))
 	if after.rss > before.rss+memorySlack {
-		// Measure a second time. Uncollected garbage grows memory only once, but a leak
-		// grows it again.
+		// Measure a second time. Uncollected garbage raises memory use only once, but a leak
+		// keeps raising it.
 		before.rss = after.rss
 		after = t.awaitResourcesFreed(p, before, t.runSubscribeCycles(p, leakRounds, feed))
 	}
@@ -66,9 +65,8 @@ func caseNoSubscriptionLeak(t *Trial) {
 	p.Close()
 }
 
-// awaitResourcesFreed polls until descriptor and memory usage are close to the earlier
-// snapshot, for at most resourceCleanupTimeout. It returns the later snapshot, updated
-// with the last readings.
+// awaitResourcesFreed polls for up to resourceCleanupTimeout, until descriptor and memory usage are
+// close to the snapshot "before". It returns the snapshot "after", updated with the last readings.
 func (t *Trial) awaitResourcesFreed(p *Process, before, after resourceUsage) resourceUsage {
 	for retry := t.poller(scaleByLoad(resourceCleanupTimeout)); ; {
 		usage := readUsage(p.PID())

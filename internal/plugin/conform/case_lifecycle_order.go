@@ -185,7 +185,7 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 	return err
 }
 
-// closeAndDrain runs the optional before callbacks, half-closes the stream and reads it
+// closeAndDrain calls each function in the list "before", half-closes the stream and reads it
 // to the end.
 func closeAndDrain(halfClose, recv func() error, before ...func() error) error {
 	for _, f := range append(before, halfClose) {

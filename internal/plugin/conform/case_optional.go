@@ -119,7 +119,7 @@ func caseFindSource(t *Trial) {
 	}
 	s := p.Open(t.registration())
 	t.mustCreate(nil)                   // the destination may have another name
-	keys := t.feedAfterDisconnect(p, 3) // this helper retries until the broker accepts the new destination
+	keys := t.feedAfterDisconnect(p, 3) // retries publishing until the broker accepts the new destination
 	if answer := ask(); isNotFound(answer) {
 		t.Fatalf("FindDestination answered NOT_FOUND for the source of an open subscription%s", faultSuffix(answer))
 	}

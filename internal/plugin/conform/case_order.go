@@ -44,7 +44,7 @@ func caseKeyOrderAcrossOutage(t *Trial) {
 	k := t.startKey()
 	outage := quietPeriods * t.Subject.Quiet
 	if k.lease > 0 {
-		outage = min(outage, k.lease/6) // expired leases would bring back all messages, and hide a lost ack
+		outage = min(outage, k.lease/6) // keep the outage short: expired leases would redeliver everything and hide a lost ack
 	}
 	inFlight := k.next()
 	t.loseInFlight(func() { k.handle(inFlight) }, outage/2)
@@ -82,8 +82,8 @@ func caseKeyOrderAcrossOutage(t *Trial) {
 	}
 }
 
-// caseKeyOrderAcrossRestart shuts down with one message interrupted and others not started. The protocol
-// allows late and unordered redeliveries, so these normally skip the case instead of failing it.
+// caseKeyOrderAcrossRestart shuts down with one message interrupted and others not started. Late or unordered
+// redeliveries normally skip the case instead of failing it, because the protocol allows them.
 func caseKeyOrderAcrossRestart(t *Trial) {
 	successor := t.StartConfigured() // started early, so that its startup does not use up a lease
 	successor.Inspect(t.InspectRequest())
@@ -112,8 +112,8 @@ func caseKeyOrderAcrossRestart(t *Trial) {
 	}
 }
 
-// caseKeyOrderAcrossConsumers fills one consumer's window with a key's oldest message, so that a
-// broker which does not lock the key gives the next one to another consumer.
+// caseKeyOrderAcrossConsumers fills one consumer's window with a key's oldest message. A broker that
+// does not lock the key then delivers the key's next message to another consumer.
 func caseKeyOrderAcrossConsumers(t *Trial) {
 	first := t.StartConnected()
 	k := &keyHandler{t: t, sub: first.Open(t.registration())}

@@ -222,7 +222,7 @@ func caseMixedBatch(t *Trial) {
 func casePublishWithoutCredit(t *Trial) {
 	const n = 2000
 	p := t.StartConnected()
-	s := p.Open(t.registration()) // without credit
+	s := p.Open(t.registration()) // grant no credit
 	ms := t.Messages(s.Profiles()[0].Address, n, t.clampSize(512))
 	t.FeedMessages(p, ms)
 	s.Credit(defaultWindowMessages, defaultWindowBytes)
@@ -420,7 +420,7 @@ func caseDelayedPublish(t *Trial) {
 	}
 	p := t.StartConnected()
 	c := t.Collect(p)
-	// Retry with a longer delay in case the broker was just slow. A plugin that blocks fails with both.
+	// Retry with a longer delay, in case the broker was just slow. A plugin that blocks fails both attempts.
 	longer := min(t.Subject.Late, t.Subject.Wait/2, t.Info.Publishing.MaxDelay/2)
 	if !p.delayedMessageIsOvertaken(c, delay) && !p.delayedMessageIsOvertaken(c, max(longer, delay)) {
 		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")
@@ -432,8 +432,8 @@ func caseDelayedPublish(t *Trial) {
 	}
 }
 
-// delayedMessageIsOvertaken publishes a delayed message and then a normal one. It checks that the
-// first is on time, and reports whether the second arrives before it.
+// delayedMessageIsOvertaken publishes a delayed message and then a normal one. It checks that the delayed
+// message arrives on time, and reports whether the normal one arrived first.
 func (p *Process) delayedMessageIsOvertaken(c *Collector, delay time.Duration) bool {
 	t, pub := p.t, p.Publisher()
 	ms := t.Messages(t.Destination(), 2, 0)

@@ -48,8 +48,8 @@ func needRefuse(info *PluginInfo) string {
 	return needOwnDestination(info)
 }
 
-// casePublishWhileBrokerDown loses one batch in flight, and publishes another during the outage.
-// The plugin may fail them, or keep them until the broker is back.
+// casePublishWhileBrokerDown drops one batch in flight, and publishes another during the outage.
+// The plugin may fail the messages, or keep them until the broker is back.
 func casePublishWhileBrokerDown(t *Trial) {
 	c := t.externalCollector()
 	p := t.StartConnected()
@@ -134,7 +134,7 @@ func (t *Trial) checkHostWouldWait(answered []*SentMessage, when string) {
 	}
 }
 
-// isOutage reports whether the protocol tells the host to wait after a receipt with this fault.
+// isOutage reports whether this fault means a broker outage, which the host waits out instead of dead-lettering.
 func isOutage(f *core.Fault) bool {
 	if f == nil {
 		return false

@@ -79,7 +79,7 @@ func caseFindDestination(t *Trial) {
 	pub := p.Publisher()
 	answer := p.findDestination()
 	ms := t.Messages(t.Destination(), 1, 0)
-	var receipt frame.Receipt // stays empty if the plugin waits for the destination
+	var receipt frame.Receipt // stays empty if the plugin waits for the destination to be created
 	if answered := pub.answeredWithin(scaleByLoad(t.Subject.Late), pub.Publish(Outgoing(ms...)...)); len(answered) > 0 {
 		receipt = answered[0].Receipt
 	}
@@ -120,7 +120,7 @@ func (p *Process) find(request *transportpb.FindDestinationRequest) *core.Fault 
 	ctx, cancel := p.t.stepContext()
 	defer cancel()
 	r, err := p.link.FindDestination(ctx, request)
-	if err != nil { // the host ignores the code of an RPC error
+	if err != nil { // like the host, ignore the code of an RPC error
 		return &core.Fault{Code: core.FaultInternal, Message: link.AsFault(err).Message}
 	}
 	return convert.ToFault(r.GetFault())

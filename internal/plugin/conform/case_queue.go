@@ -23,7 +23,7 @@ const (
 const (
 	// largeListedPayload is larger than a page. The plugin must still list the whole message.
 	largeListedPayload = 5 << 20
-	// dueTolerance allows for the broker's clock.
+	// dueTolerance is the allowed error in a message's due time, because the broker's clock may differ.
 	dueTolerance = time.Minute
 )
 
@@ -130,7 +130,7 @@ func (q *trialQueue) checkLargePayload() {
 	}
 }
 
-// checkDelayed lists and deletes a delayed message, as a move does. The queue must be empty.
+// checkDelayed lists and deletes a delayed message, as "longshore move" does. The queue must be empty.
 func (q *trialQueue) checkDelayed() {
 	t := q.p.t
 	delay := longDelay(t.Info.Publishing.MaxDelay)

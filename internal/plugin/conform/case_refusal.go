@@ -11,7 +11,7 @@ import (
 // Switch is a hook that turns a failure of the broker on or off.
 type Switch func(ctx context.Context, at Place, on bool) error
 
-// refusalCases are exclusive, because their hooks may affect the whole broker.
+// refusalCases returns cases that run alone, because their hooks may affect the whole broker.
 func refusalCases() []Case {
 	return []Case{
 		{
@@ -51,8 +51,8 @@ func needFill(info *PluginInfo) string {
 	return ""
 }
 
-// during calls f while a failure is on. It turns the failure off even if f ends the case, or the
-// run is interrupted.
+// during turns a broker failure on, calls f, and turns the failure off. It does so even if f ends the
+// case or the run is interrupted.
 func (t *Trial) during(failure Switch, name string, f func()) {
 	turn := func(parent context.Context, on bool) error {
 		ctx, cancel := context.WithTimeout(parent, t.Subject.Wait)
@@ -70,8 +70,8 @@ func (t *Trial) during(failure Switch, name string, f func()) {
 	f()
 }
 
-// casePublishWhileRefused lets the plugin either fail the messages, or keep them until the broker
-// accepts them again.
+// casePublishWhileRefused publishes while the broker refuses messages. The plugin may fail the
+// messages, or keep them until the broker accepts them again.
 func casePublishWhileRefused(t *Trial, failure Switch, when string) {
 	c := t.externalCollector()
 	p := t.StartConnected()

@@ -192,7 +192,7 @@ func caseRequestTimeout(t *Trial) {
 	switch fault := link.AsFault(err); {
 	case err == nil:
 		t.Errorf("a request that nobody answers returned a reply, want TIMEOUT")
-	case fault.Code == core.FaultUnsupported: // Describe may declare requests that only other settings support
+	case fault.Code == core.FaultUnsupported: // Describe may declare requests although these settings disable them
 		t.Skipf("requests are not supported with these settings")
 	case fault.Code != core.FaultTimeout && fault.Code != core.FaultUnavailable && fault.Code != core.FaultNotFound:
 		t.Errorf("a request that nobody answers failed with %v, want TIMEOUT or UNAVAILABLE", fault)

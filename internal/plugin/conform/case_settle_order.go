@@ -216,7 +216,7 @@ func caseCaughtUpAfterBacklog(t *Trial) {
 	const messages = 40
 	p := t.StartConnected()
 	s := p.Open(t.registration())
-	window := uint64(defaultWindowMessages) // keep the window large without acks, or the transport may drop the backlog
+	window := uint64(defaultWindowMessages) // without acks, a small window could make the transport drop the backlog
 	if t.Info.All(canAck) {
 		window = 4
 	}

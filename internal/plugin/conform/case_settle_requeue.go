@@ -111,7 +111,8 @@ func caseRequeueRedelivers(t *Trial) {
 	s.shutDown()
 }
 
-// checkRefunds refunds the deliveries whose profile allows that, and returns ds with their redeliveries.
+// checkRefunds checks that a requeue with Refund does not raise the attempt count, where the profile allows one.
+// It returns ds with each refunded delivery replaced by its redelivery.
 func (s *Sub) checkRefunds(ds []*Delivery) (current []*Delivery) {
 	var refunded []*Delivery
 	for _, d := range ds {

@@ -71,8 +71,7 @@ func caseRewindingRequeue(t *Trial) {
 	s.shutDown()
 }
 
-// takeWithKeys takes n deliveries whose keys are in the index map, and dismisses any
-// others.
+// takeWithKeys returns the next n deliveries whose keys are in the index map. It dismisses any others.
 func (s *Sub) takeWithKeys(index map[string]int, n int) []*Delivery {
 	var ds []*Delivery
 	for len(ds) < n {

@@ -118,7 +118,7 @@ func caseStopUnderLoad(t *Trial) {
 	s.Stop()
 	rest := s.takeQueued()
 	l.record(rest...)
-	if redeliversSoon(t.Info) { // leave the second half unsettled; cumulative acks allow no earlier gap
+	if redeliversSoon(t.Info) { // leave the second half unsettled, since cumulative acks cannot skip a message
 		l.unsettled = rest[len(rest)/2:]
 		rest = rest[:len(rest)/2]
 	}

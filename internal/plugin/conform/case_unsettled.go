@@ -61,8 +61,8 @@ func needTimelyRedelivery(info *PluginInfo) string {
 type restartExpectation struct {
 	settled     []*Delivery // acked with the result DONE
 	redelivered []*Delivery // must be redelivered
-	lost        []*Delivery // unsettled, but the profile declares them lost, so they must not be redelivered
-	unchecked   []*Delivery // already voided, or their lease is too long to wait for
+	lost        []*Delivery // unsettled deliveries that the profile declares lost; must not be redelivered
+	unchecked   []*Delivery // deliveries already voided, or with a lease too long to wait for
 }
 
 const noRedeliveryReason = "they were acked, or their profile declares that unsettled messages are lost"

@@ -203,8 +203,8 @@ func (s *Sub) awaitHandover(other *Sub) []*Delivery {
 	}
 }
 
-// awaitMoved waits until the messages that the suite releases in a handover of ds are
-// redelivered. Either consumer may get them, because a scope can return to its owner.
+// awaitMoved waits for the redelivery of the messages in ds that the suite released during a handover.
+// Either consumer may get them, because a scope can return to its previous owner.
 func (s *Sub) awaitMoved(other *Sub, ds []*Delivery) {
 	runs := ackFirstHalves(ds)
 	more := s.t.poller(s.t.Subject.Wait)
@@ -226,7 +226,7 @@ func (s *Sub) awaitMoved(other *Sub, ds []*Delivery) {
 	}
 }
 
-// redeliveryOf returns a redelivery of d's message, or nil. It looks at the other consumer first, and then at s.
+// redeliveryOf returns a redelivery of d's message, or nil. It searches the other consumer's deliveries first.
 func (s *Sub) redeliveryOf(d *Delivery, other *Sub) *Delivery {
 	later := slices.DeleteFunc(s.deliveries(), func(own *Delivery) bool { return own.ID <= d.ID })
 	for _, again := range slices.Concat(other.deliveries(), later) {

@@ -39,7 +39,7 @@ func ifAllRedeliver(info *PluginInfo) string {
 	return ""
 }
 
-// needSecondFeeder requires a way to send messages while the plugin is cut off.
+// needSecondFeeder skips the case unless the suite can send messages while the plugin is disconnected.
 func needSecondFeeder(info *PluginInfo) string {
 	hasSession := func(c core.Capabilities) bool { return c.Unsettled == core.UnsettledOnResume }
 	if info.Subject.Inject == nil && (info.Any(hasSession) || info.Publishing.Retains == core.RetainProcess) {
@@ -53,7 +53,7 @@ func caseMessagesSentDuringOutage(t *Trial) {
 	unsettled := s.feedAndTake(3)
 	t.proxy.Cut()
 	sent := t.feedPastProxy(5)
-	// A client library may hide a short outage, and the plugin's own recovery would go untested.
+	// Prolong the outage. A client library may hide a short one, and leave the plugin's own recovery untested.
 	backoff.Sleep(t.Ctx, t.Subject.Quiet)
 	if t.Info.Describe.GetLinkStates() {
 		p.waitUpTo(t.statsTimeout(), func() bool { return p.connectionDrops() > 0 })
@@ -70,7 +70,7 @@ func caseMessagesSentDuringOutage(t *Trial) {
 	s.expectAllAgain(unsettled, "an outage")
 }
 
-// feedPastProxy is like Feed, but publishes through a process that reaches the broker directly.
+// feedPastProxy is like Feed, but publishes through another plugin process that bypasses the proxy.
 func (t *Trial) feedPastProxy(n int) []string {
 	if t.Subject.Inject != nil {
 		return t.Feed(nil, n)

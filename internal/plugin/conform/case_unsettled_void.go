@@ -42,7 +42,7 @@ func ifCanVoid(info *PluginInfo) string {
 	return ifHasBroker(info)
 }
 
-// needVoidTrigger requires a way to void deliveries: a disconnect or a short lease.
+// needVoidTrigger skips the case unless the suite can cause a void, by a disconnect or a short lease.
 func needVoidTrigger(info *PluginInfo) string {
 	if needDisconnect(info) == "" || needShortLease(hasLease)(info) == "" {
 		return ""
@@ -185,7 +185,7 @@ func caseVoidFreesCredit(t *Trial) {
 	s.shutDown()
 }
 
-// provokeVoid waits for the void of ds, after a disconnect if possible.
+// provokeVoid disconnects the plugin, or else lets the leases expire, and waits for ds to be voided.
 func (s *Sub) provokeVoid(ds []*Delivery) {
 	switch t := s.t; {
 	case needDisconnect(t.Info) != "":
@@ -193,7 +193,7 @@ func (s *Sub) provokeVoid(ds []*Delivery) {
 	case !t.Info.All(survivesReconnect):
 		t.disconnect(s.p)
 		s.awaitVoid(ds, t.Subject.Wait)
-	case t.proxy != nil: // deliveries survive a reconnect, so stay down until the group's session expires
+	case t.proxy != nil: // deliveries survive a reconnect, so keep the network down until the group session expires
 		t.proxy.Cut()
 		s.awaitVoid(ds, scaleByLoad(t.Subject.Late))
 		t.proxy.Restore()

@@ -119,7 +119,7 @@ func (t *Trial) expectUnsupported(capabilityName string, matches func(c core.Cap
 	s.shutDown()
 }
 
-// expectReleased checks that further verdicts for d return STALE. The run argument is
+// expectReleased checks that further verdicts for d return STALE. The parameter run is
 // the verdict that released d, and appears in the failure message.
 func (s *Sub) expectReleased(d *Delivery, run *frame.VerdictRun) {
 	for _, kind := range []core.VerdictKind{core.VerdictRelease, core.VerdictAck} {
@@ -225,7 +225,7 @@ func caseUnsupportedVerdictReleases(t *Trial) {
 	p, s := t.startSubscribed()
 	ds := s.feedAndTake(6)
 	expected := &restartExpectation{}
-	noLease := true // with a lease, a message can be redelivered at any time
+	noLease := true // stays true if no profile has a lease, whose expiry could cause a redelivery
 	for i, d := range ds {
 		run := frame.VerdictRun{Kind: 99}
 		if i%2 == 1 && !canReject(d.Caps) {

@@ -13,15 +13,15 @@ import (
 // one at a time in delivery order, and skips voided deliveries.
 type keyHandler struct {
 	t   *Trial
-	sub *Sub // a case replaces it after a restart
+	sub *Sub // the current subscription; replaced after a restart
 
 	lease   time.Duration // the ack timeout; 0 if the source has none
-	fedAt   time.Time     // when the backlog was published; its leases all began later
-	keys    []string      // identify the messages, in publish order
+	fedAt   time.Time     // when publishing of the backlog began; no lease in it is older
+	keys    []string      // the unique test key of each message, in publish order
 	handled []int         // indexes into keys, in the order handled
 }
 
-// startKey subscribes, handles a key's first message, and gives the key a backlog.
+// startKey subscribes, handles the first message of a partition key, and then publishes a backlog with that key.
 func (t *Trial) startKey() *keyHandler {
 	const backlog = 7
 	k := &keyHandler{t: t}
@@ -41,7 +41,7 @@ func (t *Trial) startKey() *keyHandler {
 	return k
 }
 
-// feed sends n more messages of the key.
+// feed sends n more messages with the partition key.
 func (k *keyHandler) feed(n int) { k.keys = append(k.keys, k.send(n)...) }
 
 func (k *keyHandler) send(n int) []string {
@@ -111,7 +111,7 @@ func (k *keyHandler) handleFor(duration time.Duration) {
 	}
 }
 
-// handleBacklog handles the messages that the broker still has. A new message marks their end.
+// handleBacklog publishes a sentinel message, and handles deliveries until the sentinel has been handled.
 func (k *keyHandler) handleBacklog() {
 	k.handleUpTo(k.send(1)[0])
 	k.handleFor(k.t.Subject.Quiet)

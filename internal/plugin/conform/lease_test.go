@@ -27,7 +27,8 @@ func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Inject voids nothing in its first skip calls. The case settle/beside starts without credit, so it skips two.
+	// The value is the number of initial Inject calls that void nothing. It is 2 for settle/beside, which
+	// starts without credit.
 	for id, skip := range map[string]int{"credit/release": 0, "settle/release": 0, "settle/identity": 0, "settle/beside": 2, "unsettled/after-close": 0} {
 		t.Run(id, func(t *testing.T) {
 			trial := newTrial(t.Context(), subject, Options{}, unsafeNameChars.ReplaceAllString(id, "-"))

@@ -24,8 +24,8 @@ func needDisconnect(info *PluginInfo) string {
 	return ""
 }
 
-// ifHasBroker excludes a plugin that uses standard I/O, or that uses the case's directory and
-// reports no connection.
+// ifHasBroker skips plugins without a broker: those that use standard I/O, and those that use files in
+// the case's directory and report no link states.
 func ifHasBroker(info *PluginInfo) string {
 	usesFiles := info.Subject.settingsContain(DirPlaceholder) && !info.Describe.GetLinkStates()
 	if (usesFiles || info.Describe.GetWantsStdio()) && needDisconnect(info) != "" {
@@ -39,7 +39,7 @@ func (s Subject) settingsContain(text string) bool {
 	return err == nil && bytes.Contains(raw, []byte(text))
 }
 
-// checkBroker returns an error if Broker is set, but a proxy cannot take its place. The error
+// checkBroker returns an error if Broker is set to an address that the proxy cannot replace. The error
 // omits the value, which may be a URL with a password.
 func (s Subject) checkBroker() error {
 	if s.Broker == "" {
@@ -97,7 +97,7 @@ func (t *Trial) loseInFlight(send func(), timeout time.Duration) {
 			break
 		}
 	}
-	backoff.Sleep(t.Ctx, min(t.Subject.Quiet, timeout)) // the first bytes may have been a heartbeat
+	backoff.Sleep(t.Ctx, min(t.Subject.Quiet, timeout)) // keep discarding, because the first bytes may have been only a heartbeat
 	t.proxy.Cut()
 }
 
@@ -111,7 +111,7 @@ func probeProxy(t *Trial) error {
 	p := t.StartConnected()
 	defer p.Kill()
 	if t.Info.Publishing == nil {
-		p.Subscribe() // Connect may do no I/O
+		p.Subscribe() // force a connection, because Connect may do no I/O
 		if !t.proxy.Used() {
 			return bypassed
 		}

@@ -26,8 +26,8 @@ const (
 
 // brokerProxy breaks the network between a plugin and its broker. It is safe for concurrent use.
 //
-// Some brokers, such as Kafka and Pulsar, tell their clients where to connect next. The proxy
-// keeps those clients by replacing the broker's address with its own in the broker's replies.
+// Some brokers, such as Kafka and Pulsar, tell their clients where to connect next. To stop clients
+// from bypassing it, the proxy replaces the broker's address with its own in the broker's replies.
 // That works only for a broker on this machine, and without TLS.
 type brokerProxy struct {
 	tcp         *proxy.Proxy
@@ -71,14 +71,14 @@ func startBrokerProxy(ctx context.Context, broker string) (*brokerProxy, error) 
 		return nil, err
 	}
 	if target.host == "localhost" {
-		p.own.host = target.host // the broker's certificate may have only this name
+		p.own.host = target.host // keep "localhost", which may be the only name in the broker's certificate
 	}
 	p.tcp = proxy.Start(listener, target.String(), p.forward)
 	return p, nil
 }
 
 // listen chooses a port with as many digits as the broker's, so that a replaced address keeps its
-// length. The system's own choice has five digits.
+// length. A port assigned by the system would always have five digits.
 func (p *brokerProxy) listen(ctx context.Context) (l net.Listener, err error) {
 	const firstUnprivileged, firstWithFiveDigits = 1024, 10_000
 	for range listenTries {
@@ -111,7 +111,7 @@ func (p *brokerProxy) Hold() (heal func()) {
 	return func() { close(healed) }
 }
 
-// awaitHealing waits for the end of a Hold, and reports whether the client's data still arrives.
+// awaitHealing waits until the current Hold ends, and reports whether to forward the client's delayed data.
 func (p *brokerProxy) awaitHealing(ctx context.Context, client net.Conn) bool {
 	healed := p.held.Load()
 	if healed == nil {

@@ -17,7 +17,7 @@ func TestAdvertisedAddressPointsToTheProxy(t *testing.T) {
 	}
 }
 
-// An address of another length would break the length prefix of a reply that contains it.
+// The proxy rewrites the broker's address in replies. A different length would invalidate their length prefixes.
 func TestProxyAddressIsAsLongAsTheBrokers(t *testing.T) {
 	for _, broker := range []string{"127.0.0.1:6650", "localhost:26650"} {
 		p, err := startBrokerProxy(t.Context(), broker)

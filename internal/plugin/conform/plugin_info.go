@@ -15,9 +15,9 @@ import (
 type PluginInfo struct {
 	Subject           Subject
 	Describe          *transportpb.DescribeResponse
-	Profiles          []core.Capabilities // from the started message; empty if the plugin cannot subscribe
+	Profiles          []core.Capabilities // the subscription's profiles; empty if the plugin cannot subscribe
 	Publishing        *core.Publishing    // nil if the plugin cannot publish
-	ConfirmsOwnership bool                // from the started message
+	ConfirmsOwnership bool                // the "started" message declared that the plugin confirms ownership
 	FindsSources      bool                // the Connect response declared that the plugin can look for sources
 	OrdersKeys        bool                // every profile of a subscription with KeepOrder has OrdersKeys
 	Loopback          bool                // the subscription receives messages published to the destination
@@ -135,7 +135,7 @@ func isOrdered(c core.Capabilities) bool         { return c.Order != core.OrderN
 func ordersKeys(c core.Capabilities) bool        { return c.OrdersKeys }
 func hasLease(c core.Capabilities) bool          { return c.MaxHold > 0 }
 
-// allNeeds is allConditions for Case.Needs.
+// allNeeds is like allConditions, but combines conditions for Case.Needs.
 func allNeeds(conditions ...func(info *PluginInfo) string) func(info *PluginInfo) string {
 	return allConditions(conditions...)
 }

@@ -254,7 +254,7 @@ func (t *Trial) StartConfigured() *Process {
 // Close shuts the plugin down as a host does: it calls Close and then closes stdin.
 func (p *Process) Close() { p.closeWithin(scaleByLoad(closeTimeout)) }
 
-// closeWithin is like Close, with the given time to flush.
+// closeWithin is like Close, but allows the plugin only the given time to flush.
 func (p *Process) closeWithin(limit time.Duration) {
 	p.markStopping()
 	ctx, cancel := context.WithTimeout(p.t.Ctx, limit+p.t.Subject.Wait)

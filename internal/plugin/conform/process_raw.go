@@ -39,8 +39,8 @@ type rawProcess struct {
 	t         *Trial
 	cmd       *exec.Cmd
 	stdin     *os.File
-	runDir    string // LONGSHORE_RUN_DIR
-	socketDir string // PLUGIN_UNIX_SOCKET_DIR
+	runDir    string // the value of LONGSHORE_RUN_DIR
+	socketDir string // the value of PLUGIN_UNIX_SOCKET_DIR
 	done      chan struct{}
 
 	mu           sync.Mutex
@@ -85,7 +85,7 @@ func (raw *rawProcess) start() error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }() // the plugin has its own copy
+	defer func() { _ = in.Close() }() // the plugin has its own copy of the descriptor
 	raw.cmd.Stdin, raw.stdin = in, stdin
 	out, pluginOut := io.Pipe()
 	errs, pluginErr := io.Pipe()
@@ -108,7 +108,7 @@ func (raw *rawProcess) start() error {
 	return nil
 }
 
-// readLines appends the nonempty lines of from to lines, truncating long ones.
+// readLines reads nonempty lines and appends them to *lines. It truncates long lines.
 func (raw *rawProcess) readLines(from io.Reader, lines *[]string, stdout bool) {
 	r := bufio.NewReaderSize(from, maxRawLineBytes)
 	update := func(f func()) {

@@ -18,7 +18,7 @@ const (
 	// counts as hung. It matches a real host's timeout. The suite extends it on a busy
 	// machine.
 	heartbeatTimeout = 5 * time.Second
-	// statsDelay is long enough for package driver's second backlog count, which comes after five seconds.
+	// statsDelay is how long to wait for stats. Package driver takes its second backlog count after five seconds.
 	statsDelay = 8 * time.Second
 )
 
@@ -172,7 +172,7 @@ func (p *Process) nextChange() <-chan struct{} {
 	return p.changed
 }
 
-// waitUpTo reports whether a link state or stats make ok true within timeout.
+// waitUpTo reports whether ok returns true within timeout. It rechecks whenever a link state or stats arrive.
 func (p *Process) waitUpTo(timeout time.Duration, ok func() bool) bool {
 	ctx, cancel := context.WithTimeout(p.t.Ctx, timeout)
 	defer cancel()
@@ -188,7 +188,7 @@ func (p *Process) awaitStats(timeout time.Duration, ok func(*transportpb.Subscri
 	})
 }
 
-// statsTimeout is how long to wait for a report that a correct plugin may never send.
+// statsTimeout returns how long to wait for stats. The wait is limited, because a plugin need not send any.
 func (t *Trial) statsTimeout() time.Duration { return min(scaleByLoad(statsDelay), t.Subject.Wait) }
 
 // connectionDrops counts the link states that reported a lost connection.

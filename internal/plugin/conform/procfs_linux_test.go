@@ -81,7 +81,7 @@ func TestSpawnedProcesses(t *testing.T) {
 		_ = parent.Process.Kill()
 		_ = parent.Wait()
 	}()
-	// A process has no readable environment in the middle of exec.
+	// Wait for exec to finish, because a process's environment is unreadable until then.
 	waittest.Until(t, "the orphan has executed sleep", func() bool {
 		name, _ := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/comm")
 		return string(name) == "sleep\n" && runDirOf(orphan) == dir

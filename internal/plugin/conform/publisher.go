@@ -223,8 +223,8 @@ func (pub *Publisher) answeredWithin(timeout time.Duration, sent []*SentMessage)
 	return answered
 }
 
-// publishUntilConfirmed repeats each publish while the plugin recovers from the named event. A
-// timeout ends the case.
+// publishUntilConfirmed retries each message until it is confirmed. A timeout ends the case. The event
+// names the outage in the failure message.
 func (pub *Publisher) publishUntilConfirmed(ms []core.Message, event string) {
 	t := pub.t
 	more := t.poller(t.Subject.Wait)

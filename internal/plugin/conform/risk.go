@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// risks says what a user of the plugin risks if a case has not passed. A case without its own entry
-// uses the entry for its area.
+// risks maps a case ID to the risk for the plugin's users if that case has not passed. A case without an
+// entry uses the entry for its area.
 var risks = map[string]string{
 	"describe":  "The service may not start, or may rely on capabilities that the plugin lacks.",
 	"inspect":   "The service may rely on capabilities that the plugin lacks, and lose messages.",

@@ -32,7 +32,7 @@ type Delivery struct {
 	void          bool
 	lastIDAtVoid  uint64 // id of the last delivery received before the void
 	voidTime      time.Time
-	willRedeliver bool // the void promised a redelivery
+	willRedeliver bool // the void announced that the message will be redelivered
 }
 
 // verdict tracks a verdict that was sent for one delivery.
@@ -41,7 +41,7 @@ type verdict struct {
 	kind       core.VerdictKind
 	wantResult bool // sent with want_result
 	voided     bool // the delivery was voided before the result arrived
-	resolved   bool // its result arrived, or a later verdict's result implied that it was DONE
+	resolved   bool // the result arrived, or a later result implied DONE
 	result     frame.SettleResult
 }
 

@@ -55,8 +55,8 @@ func (s *Sub) awaitKeys(keys []string) []*Delivery {
 	return ds
 }
 
-// awaitAll passes deliveries to take until every key has arrived, and returns the keys that did
-// not. Only a new key restarts the timeout, so endless redeliveries cannot prolong the wait.
+// awaitAll calls the callback take for each delivery until every key has arrived, and returns the missing
+// keys. Only a new key restarts the timeout, so endless redeliveries cannot prolong the wait.
 func (s *Sub) awaitAll(keys []string, timeout time.Duration, take func(*Delivery)) (lost []string) {
 	missing := map[string]bool{}
 	for _, k := range keys {
@@ -74,7 +74,7 @@ func (s *Sub) awaitAll(keys []string, timeout time.Duration, take func(*Delivery
 	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !missing[k] })
 }
 
-// mustAwaitAll is awaitAll with the timeout Subject.Wait. A missing message ends the case.
+// mustAwaitAll calls awaitAll with Subject.Wait as the timeout. A missing message ends the case.
 func (s *Sub) mustAwaitAll(keys []string, take func(*Delivery)) {
 	if lost := s.awaitAll(keys, s.t.Subject.Wait, take); len(lost) > 0 {
 		s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
@@ -221,8 +221,8 @@ func (s *Sub) expectAbsent(keys []string, reason string) {
 	s.dismiss(more...)
 }
 
-// forbidKeys fails the case if any of the deliveries has one of the keys, unless a late
-// verdict explains it.
+// forbidKeys fails the case if a delivery has one of the keys, unless that message was acked or
+// rejected after its lease may have expired.
 func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 	seen := s.t.withoutLateRemovals(deliveredKeys(ds, keys), len(keys))
 	if len(seen) > 0 {
@@ -230,7 +230,7 @@ func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 	}
 }
 
-// deliveredKeys returns those of the keys that occur in the deliveries.
+// deliveredKeys returns the subset of keys that occur in ds.
 func deliveredKeys(ds []*Delivery, keys []string) []string {
 	var seen []string
 	for _, d := range ds {
@@ -255,7 +255,7 @@ func (s *Sub) recordLateRemoval(v *verdict) {
 }
 
 // withoutLateRemovals returns the redelivered keys, except those acked or rejected after their lease may
-// have ended. If that explains the redelivery of all the watched messages, it skips the case.
+// have expired. It skips the case if all the messages under test were redelivered for that reason.
 func (t *Trial) withoutLateRemovals(redelivered []string, watched int) []string {
 	unexplained := slices.DeleteFunc(slices.Clone(redelivered), func(key string) bool {
 		_, late := t.lateRemovals.Load(key)

@@ -221,7 +221,7 @@ func (s *Sub) handleResult(r frame.SettleResult) {
 		for _, v := range s.verdicts[s.firstPending : s.firstPending+at] {
 			if v.wantResult && !v.resolved {
 				s.t.failf(fixResults, "the result for delivery %d arrived before the one for %d, whose verdict was sent earlier", id, v.id)
-				break // report only the first; there may be thousands
+				break // report only the first violation; there may be thousands
 			}
 			v.resolved = true
 		}

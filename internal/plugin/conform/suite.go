@@ -60,7 +60,7 @@ func (Options) processOptions(s Subject) process.Options {
 	}
 }
 
-// warnOfEnv names missing variables, which would otherwise show only as a failed login.
+// warnOfEnv warns about environment variables that the plugin will not get. Otherwise a login would just fail.
 func (o Options) warnOfEnv(s Subject, d *transportpb.DescribeResponse) {
 	if o.Warn == nil {
 		return

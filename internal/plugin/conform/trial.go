@@ -32,15 +32,15 @@ type Trial struct {
 
 	options      Options
 	started      time.Time
-	fix          string // the Fix of the running case
-	keepsOrder   bool   // the KeepsOrder of the running case
+	fix          string // Case.Fix of the running case
+	keepsOrder   bool   // Case.KeepsOrder of the running case
 	log          *pluginLog
 	proxy        *brokerProxy  // nil unless the case is Proxied and Subject.Broker is set
 	messageCount atomic.Uint64 // numbers the test messages
 	killed       atomic.Bool   // the case has killed a plugin process
 	// payloadHashes maps the key of each test message to the SHA-256 of its payload.
 	payloadHashes sync.Map
-	// lateRemovals is the set of keys whose ACK or REJECT may have outlasted its lease.
+	// lateRemovals is the set of message keys that were acked or rejected after their lease may have expired.
 	lateRemovals sync.Map
 
 	mu            sync.Mutex
@@ -140,7 +140,7 @@ func (t *Trial) stepContext() (context.Context, context.CancelFunc) {
 func (t *Trial) callHook(ctx context.Context, hook func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		err := errors.New("it ended its goroutine") // kept if hook calls runtime.Goexit, as T.Fatal does
+		err := errors.New("it ended its goroutine") // this error remains if hook calls runtime.Goexit, as T.Fatal does
 		defer func() { result <- err }()
 		err = hook()
 	}()
@@ -217,7 +217,7 @@ func (t *Trial) prepareAndRun(c *Case) {
 	ctx, cancel := context.WithTimeout(t.Ctx, timeout)
 	t.cleanup(cancel)
 	defer func() {
-		// After the deadline every wait returns at once, which could look like a pass.
+		// Fail a case that timed out. After the deadline every wait returns at once, which could look like a pass.
 		if isTimeout(ctx.Err()) {
 			t.failf(fixCrash, "the case did not end within %v", timeout)
 		}

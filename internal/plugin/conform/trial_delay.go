@@ -10,12 +10,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// longDelay returns a delay that outlasts a case, if limit allows it. A limit of 0 allows any.
+// longDelay returns a delay that is longer than a case runs, but below limit. A limit of 0 means unlimited.
 func longDelay(limit time.Duration) time.Duration {
 	return min(cmp.Or(limit/10*9, time.Hour), time.Hour)
 }
 
-// feedsDelayed reports whether the suite can leave a delayed message at the subscription's source.
+// feedsDelayed reports whether the suite can publish a delayed message that the subscription will receive.
 func (info *PluginInfo) feedsDelayed() bool {
 	return info.Loopback && info.Publishing.MaxDelay > 0 && info.Publishing.Retains == core.RetainTransport && info.All(redelivers)
 }
@@ -28,14 +28,14 @@ func (p *Process) publishDelayed(delay time.Duration) core.Message {
 	return out.Message
 }
 
-// startBeforeRestart starts a plugin and subscribes. It also returns a delay that should outlast a restart.
+// startBeforeRestart starts a plugin and subscribes. It also returns a delay that is longer than a usual restart.
 func (t *Trial) startBeforeRestart() (*Sub, time.Duration) {
 	began := time.Now()
 	_, s := t.startSubscribed()
 	return s, min(2*time.Second+2*time.Since(began), t.Subject.Wait/2)
 }
 
-// restartBefore restarts the plugin gracefully. It adds a note if the restart finishes after due.
+// restartBefore restarts the plugin gracefully. It adds a note if the restart ends later than the due time.
 func (s *Sub) restartBefore(due time.Time) *Sub {
 	s.End()
 	s.p.Close()
@@ -67,7 +67,7 @@ func (s *Sub) checkRetrySurvivesRestart(delay time.Duration) *Sub {
 
 func (t *Trial) checkDelayedSurvivesRestart() {
 	s, delay := t.startBeforeRestart()
-	s.Credit(0, 0) // so that only the next process can deliver the message
+	s.Credit(0, 0) // pause, so that only the next process can deliver the message
 	s.Barrier()
 	delay = min(delay, longDelay(t.Info.Publishing.MaxDelay))
 	m := s.p.publishDelayed(delay)

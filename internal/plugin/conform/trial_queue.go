@@ -22,14 +22,14 @@ const fixLastError = "Store a requeue's last_error unchanged, keep it if a later
 // awkwardError is an error text of the maximum length, with characters that a database or header may reject.
 var awkwardError = strings.Repeat("\x00'\"\\\n失", core.MaxReasonBytes/8)
 
-// trialQueue is the queue of a case's subscription.
+// trialQueue lists and changes the queue behind a case's subscription, through the plugin.
 type trialQueue struct {
 	p    *Process
 	name *transportpb.Queue
 	seen map[string]*transportpb.QueuedMessage // the latest listing of each test message, by its key
 }
 
-// startQueue starts a plugin, and subscribes briefly so that the group exists.
+// startQueue starts a plugin, and subscribes briefly to create the consumer group.
 func (t *Trial) startQueue() *trialQueue {
 	p := t.StartConfigured()
 	group := p.Inspect(t.InspectRequest()).GetRegistrations()[0].GetGroup()
@@ -101,7 +101,7 @@ func (q *trialQueue) checkListed(key string, m *transportpb.QueuedMessage) {
 	}
 }
 
-// expectHeaders checks that the latest listing of want has its partition key and the case's headers.
+// expectHeaders checks that a message, as last listed, has the partition key and test headers that were sent.
 func (q *trialQueue) expectHeaders(want core.Message) {
 	t, key := q.p.t, keyOf(want.Payload)
 	listed := convert.ToMessage(q.seen[key].GetMessage())
@@ -125,7 +125,7 @@ func (q *trialQueue) expectAsDelivered(d *Delivery) {
 	}
 }
 
-// expectLastError checks that the latest listing of a retry has awkwardError as its last error.
+// expectLastError checks that the requeued message, as last listed, has awkwardError as its last error.
 func (q *trialQueue) expectLastError(key, when string) {
 	if got := q.seen[key].GetLastError(); got != awkwardError {
 		q.p.t.failf(fixLastError, "%s, %s is listed with the last_error %.40q (%d bytes), want %.40q (%d bytes)",

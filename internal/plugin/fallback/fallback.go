@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fallback holds everything that longshore assumes from a transport's name. It covers
-// bundled plugins that are too old to describe themselves fully, and two questions that no plugin
-// can be asked: which secrets it gets, and how a test imitates it without running it.
+// Package fallback holds everything that longshore assumes from a transport's name. It fills in the
+// descriptions of old bundled plugins. It also holds two facts that no plugin can report: which secrets
+// the plugin may inherit, and the capabilities that tests use to imitate it.
 //
 // Do not add a transport or a feature here. Add a capability, or a field of the description.
 package fallback
@@ -20,9 +20,9 @@ import (
 type Transport struct {
 	CloudEventsPrefix *string
 	Tools             *transportpb.Tools
-	Typical           *core.Capabilities // what package hosttest imitates
+	Typical           *core.Capabilities // the capabilities that package hosttest imitates
 	OrdersOnRequest   bool               // Typical has OrdersKeys only for subscriptions with KeepOrder
-	OrderedSuffix     string             // Typical has OrdersKeys only for names that end in this
+	OrderedSuffix     string             // Typical has OrdersKeys only for names with this suffix
 
 	drops           bool
 	falseDuplicates bool

@@ -27,7 +27,7 @@ var otherMeanings = map[string][]string{
 	"host/pgjournal/import_source.go":            {"file"},                             // SQLite's URL scheme
 }
 
-// ownDatabase lists the one file that may import a transport. That file opens the queue in a journal's database.
+// ownDatabase lists the only file that may import a transport. It needs one for the queue in a journal's database.
 var ownDatabase = map[string][]string{"cmd/longshore/internal/shell/brokers.go": {"github.com/longshore-go/longshore/plugins/postgres"}}
 
 func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {
@@ -62,7 +62,7 @@ func transportsIn(source []byte) (found []string) {
 		if kind == token.EOF {
 			return found
 		}
-		text, _ := strconv.Unquote(literal) // empty for other tokens
+		text, _ := strconv.Unquote(literal) // text is empty unless the token is a quoted literal
 		if slices.Contains(bundled, text) || strings.HasPrefix(text, process.Module+"/plugins/") {
 			found = append(found, text)
 		}

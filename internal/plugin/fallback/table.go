@@ -81,8 +81,8 @@ func For(name string) Transport {
 	return Transport{}
 }
 
-// kafkaEnv allows the AWS SDK's variables if the settings choose the IAM login, in any spelling
-// that the transport accepts. Released services rely on that, so it applies to new plugins too.
+// kafkaEnv returns the AWS SDK's variables if the settings select IAM authentication, in any spelling
+// that the transport accepts. Existing services rely on this, so it applies to new plugins too.
 func kafkaEnv(settings []byte) []string {
 	var kafka struct {
 		SASL string `json:"sasl"`

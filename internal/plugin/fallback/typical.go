@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// own repeats hosttest.Own, because services must not link that test package.
+// own duplicates the constant hosttest.Own, because services must not link that test package.
 const own = "own"
 
 // Group returns the capabilities of a stream file that a consumer group reads.

@@ -41,11 +41,11 @@ type File struct {
 
 // Plugin is one locked plugin.
 type Plugin struct {
-	Version      string            `json:"version"`          // as the plugin reports it
+	Version      string            `json:"version"`          // the version that the plugin reports
 	Source       string            `json:"source,omitempty"` // PACKAGE@VERSION, from Go's build information
 	Protocol     uint              `json:"protocol"`
 	Checksums    map[string]string `json:"checksums"`         // by platform
-	Origins      map[string]Origin `json:"origins,omitempty"` // by platform; earlier releases ignore them
+	Origins      map[string]Origin `json:"origins,omitempty"` // where each platform's build came from; older releases ignore this
 	Capabilities []string          `json:"capabilities"`
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxConcurrent limits the requests in flight, since each may take a channel at the broker.
+// maxConcurrent limits the requests in flight, because each may open a channel at the broker.
 const maxConcurrent = 8
 
 // Fixed is a destination or source whose name is fixed in the configuration.
@@ -89,7 +89,7 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 	case r.GetWarning() != nil:
 		result.Doubtful, result.Message, result.Fix = true, r.GetWarning().GetMessage(), r.GetWarning().GetFix()
 	}
-	if result.Message != "" && d.Source == nil { // for a source, Uses already gives the name
+	if result.Message != "" && d.Source == nil { // a source's name is already in Uses, so do not repeat it
 		result.Message = d.To.String() + ": " + result.Message
 	}
 	return result

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Anonymize deletes the settings with which a second client would disturb the service, such as
+// Anonymize deletes settings that a second client must not share with the service, such as
 // its client ID. If the transport has a connect timeout, Anonymize sets it to timeout.
 func Anonymize(tools *transportpb.Tools, settings map[string]any, timeout time.Duration) {
 	for _, name := range tools.GetIdentity() {

@@ -22,7 +22,7 @@ type child struct {
 	reaped bool // the child was reaped, so its PID may have been reused
 	exit   Exit
 
-	done chan struct{} // closed when it is reaped
+	done chan struct{} // closed when the child is reaped
 }
 
 // pipes holds the host's ends of a child's stdin, stdout and stderr.

@@ -23,8 +23,8 @@ func allowedEnv() []string {
 	}
 }
 
-// Inherited returns the names of the host's variables that a plugin gets, if the user has allowed
-// the given ones.
+// Inherited returns the names of the host's environment variables that a plugin inherits. The parameter
+// allowed lists the names and patterns that the user has added.
 func Inherited(allowed []string) []string {
 	return matchEnv(append(allowedEnv(), allowed...)...)
 }
@@ -32,8 +32,8 @@ func Inherited(allowed []string) []string {
 // EnvProblem is a likely mistake in the variables that the user has allowed a plugin to inherit.
 type EnvProblem struct{ Message, Fix string }
 
-// CheckEnv reports the listed patterns that match no variable. It also reports the variables that the plugin
-// has asked for, if they are set but not passed to it. Variables in implied are passed without being listed.
+// CheckEnv reports each pattern in "listed" that matches no variable. It also reports each variable in "asked"
+// (requested by the plugin) that is set but not passed on. Variables in "implied" are always passed on.
 func CheckEnv(listed, implied, asked []string) (problems []EnvProblem) {
 	add := func(message, fix string) { problems = append(problems, EnvProblem{message, fix}) }
 	for _, pattern := range listed {

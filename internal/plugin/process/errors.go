@@ -107,7 +107,7 @@ func (e *ExitError) Unwrap() error { return e.KillReason }
 // CrashError reports that a plugin crashed too often, or crashed and may not be
 // restarted.
 type CrashError struct {
-	Crashes int       // number of crashes since the time in Since
+	Crashes int       // number of crashes from the time Since onward
 	Since   time.Time // time of the first counted crash
 	Never   bool      // the policy forbids a restart
 	Cause   error     // cause of the last crash

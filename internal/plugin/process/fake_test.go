@@ -61,7 +61,7 @@ func (s *fakeSupervise) Recv() (*transportpb.SuperviseResponse, error) {
 type fakeGeneration struct {
 	n            uint64
 	policy       Options
-	deaf         bool // does not answer heartbeats
+	deaf         bool // if set, the fake does not answer heartbeats
 	never        bool
 	superviseErr error
 	reports      chan *transportpb.SuperviseResponse

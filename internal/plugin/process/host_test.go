@@ -157,7 +157,7 @@ func (h *host) up(ctx context.Context, g Generation) error {
 	return err
 }
 
-// consume acks all deliveries and reports an event once enough have arrived.
+// consume acks all deliveries, and emits the event "flow" once more than 2000 have arrived.
 func (h *host) consume(g Generation, s interface {
 	Send(r *frame.SubscribeRequest) error
 	Recv(r *frame.SubscribeResponse) error
@@ -338,7 +338,7 @@ func (h *hostProc) exitsCleanly() {
 	h.waitGone()
 }
 
-// waitAtStep waits until a plugin pauses at a step that hostSetup.hold selects.
+// waitAtStep waits until a plugin pauses at one of the steps in hostSetup.hold.
 func (h *hostProc) waitAtStep() *control.Breakpoint {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)

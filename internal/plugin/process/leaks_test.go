@@ -23,7 +23,7 @@ type usage struct {
 	heap                    uint64
 }
 
-// exceeds reports whether u is so far above before that the fifty restarts must have leaked.
+// exceeds reports whether u is so much higher than the earlier measurement that there must be a leak.
 func (u usage) exceeds(before usage) bool {
 	return u.goroutines > before.goroutines+3 || u.descriptors > before.descriptors+3 || u.heap > before.heap+400<<10
 }

@@ -31,7 +31,7 @@ const (
 
 // Candidate is a path that Locate tried and rejected.
 type Candidate struct {
-	Origin string // source of the directory, such as PATH
+	Origin string // where the directory was configured, such as PATH
 	Path   string // empty if the origin provides no directory
 	Reason string // why it was rejected
 }
@@ -140,7 +140,7 @@ func DataDir() string {
 
 // SearchDir is a directory that is searched for plugins.
 type SearchDir struct {
-	Origin string // source of the directory, such as PATH
+	Origin string // where the directory was configured, such as PATH
 	Path   string // empty if the origin provides no directory
 	Reason string // why Path is empty
 }

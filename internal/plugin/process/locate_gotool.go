@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// buildTimeout allows for downloads and a cold build cache on a slow machine.
+// buildTimeout limits a plugin build. It allows for downloads and a cold build cache on a slow machine.
 const buildTimeout = 15 * time.Minute
 
 // goBuildPath matches executables in the go command's work directory or build cache.

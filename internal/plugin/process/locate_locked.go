@@ -9,11 +9,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// VersionsDir is the subdirectory of [DataDir] that keeps the builds for locked services.
+// VersionsDir is the subdirectory of [DataDir] that stores the plugin builds that lock files pin.
 const VersionsDir = "versions"
 
-// VersionPath returns where the plugin directory dir keeps a build. The name and the checksum may
-// come from a lock file, so it returns "" unless all three arguments are valid.
+// VersionPath returns the path of a stored build under the plugin directory dir. It returns "" if an
+// argument is invalid, because the name and the checksum may come from a lock file.
 func VersionPath(dir, name, checksum string) string {
 	if !filepath.IsAbs(dir) || !ValidName(name) || !ValidChecksum(checksum) {
 		return ""
@@ -32,8 +32,8 @@ func LocateBuild(name, checksum string) string {
 	return p.path
 }
 
-// openBuild opens the installed build with the given checksum, or returns nil. It tries the stored copy
-// last, because a script may need files in the directory of the original.
+// openBuild opens the installed build with the given checksum, or returns nil. It tries the copy in
+// VersionsDir last, because a script may need files that are next to the original.
 func openBuild(name, checksum string) *program {
 	if !ValidName(name) || !ValidChecksum(checksum) {
 		return nil

@@ -50,7 +50,7 @@ func (l *logBridge) stderr(line []byte) {
 	}
 	switch l.tail.addRaw(string(line)) {
 	case panicBegins:
-		l.rawLimiter.Reset() // let the stack trace through
+		l.rawLimiter.Reset() // do not let the rate limit drop the stack trace
 		l.logRaw(slog.LevelError, "plugin panicked", line)
 	case panicContinues:
 		l.logRaw(slog.LevelError, "plugin panicked", line)

@@ -40,8 +40,8 @@ func (o Options) openWithLockFile(path string) (*program, *startProblem) {
 	return p, problem
 }
 
-// findLocked opens the locked build, wherever it is installed. It returns nil if there is none,
-// or if the plugin is not looked up by name.
+// findLocked opens the build that the lock file pins, wherever it is installed. It returns nil if that
+// build is missing, or if the plugin is not looked up by name.
 func (o Options) findLocked() *program {
 	if o.Lock == nil || o.Path != "" {
 		return nil

@@ -36,8 +36,8 @@ func (s slots) idle(f func()) {
 // This test signals the plugin or the host at each step between exec and exit. Nothing may hang or be left
 // behind, and only a fatal signal may end the plugin.
 //
-// Each row covers three phases. A plugin that dies up to Describe fails the startup. One that dies later is
-// restarted, unless the host is shutting down: at Close, or at "leash", where the host only closes stdin.
+// Each row tests steps of startup, normal operation and shutdown. A plugin that dies before Describe returns
+// fails the startup. Later it is restarted, except during shutdown: at Close, or at "leash" (stdin is closed).
 // The host is killed at every step, because each step interrupts a different SDK call.
 func TestSignalsAtEveryStep(t *testing.T) {
 	t.Parallel()
@@ -93,7 +93,7 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 
 func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {
 	if signal == syscall.SIGSTOP && isStart(step) {
-		setup.config.Start = defaultStartTimeout // only the start timeout can end a stopped plugin
+		setup.config.Start = defaultStartTimeout // the host detects a suspended plugin only by this timeout
 	}
 	h, release, pid := atStep(t, setup, step)
 	// During shutdown, a timeout may end the plugin before the signal is sent.
@@ -145,8 +145,8 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 	h.waitGone()
 }
 
-// If the host dies while the plugin creates its socket, startup races with parent-death detection.
-// The run directory must be removed whichever of the two ends the process.
+// If the host dies while the plugin creates its socket, the plugin may exit because startup fails or because
+// it detects the host's death. It must remove the run directory in both cases.
 func TestHostIsKilledAtExec(t *testing.T) {
 	t.Parallel()
 	for i := range 10 {

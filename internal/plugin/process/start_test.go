@@ -62,7 +62,7 @@ func TestStartFails(t *testing.T) {
 		stage  Stage
 		reason string
 		output string
-		waits  bool // only the start timeout reveals the failure
+		waits  bool // the plugin hangs, so Start fails only when it times out
 	}{
 		{"a long line before the handshake", "flood", StageHandshake, "before its handshake", strings.Repeat("x", 200), true},
 		{"no handshake", "garbage", StageHandshake, "before its handshake", strings.Repeat("no handshake ", 16)[:200], true},
@@ -366,7 +366,7 @@ func suspend(t *testing.T, pid int) {
 	waittest.Until(t, "the process is stopped", func() bool { return state(pid) == "T" })
 }
 
-// A plugin gets only the allow-listed variables, those named in Options.Env and the handshake's.
+// A plugin inherits only allow-listed variables, those in Options.Env, and the handshake variables.
 // Secrets and proxy settings are not passed on.
 func TestEnvironment(t *testing.T) {
 	file := filepath.Join(tempdir.Short(t), "env")

@@ -106,7 +106,7 @@ func (m *terminal) flags() int {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return flags & unix.O_NONBLOCK // macOS also reports whether the file was written to
+	return flags & unix.O_NONBLOCK // ignore other flags: macOS sets one after the first write
 }
 
 // In the foreground, a stdio plugin reads the terminal without changing its flags, and Ctrl-C shuts the

@@ -126,7 +126,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	}
 }
 
-// outageDelay returns the delay after a number of consecutive generations have met a broker outage.
+// outageDelay returns the restart delay after the given number of consecutive broker outages.
 func (s *Supervisor) outageDelay(outages int, cause error) time.Duration {
 	p := s.breaker.policy
 	fault, isFault := errors.AsType[*core.Fault](cause)
@@ -236,8 +236,8 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *supervi
 	return &failure{cause: err, stderr: g.Stderr()}
 }
 
-// isOutage reports whether to wait for the broker after an error from Up. A plugin that has never been up
-// waits only if it is Optional. Even then, a permanent fault is fatal while the host's startup waits for g.
+// isOutage reports whether an error from Up is a broker outage to wait out. If the plugin has never been up,
+// it must be Optional. Even then, a permanent fault is fatal while the host's startup is waiting for g.
 func (s *Supervisor) isOutage(g Generation, err error) bool {
 	optional := s.breaker.policy.Optional
 	fault, isFault := errors.AsType[*core.Fault](err)
@@ -252,7 +252,7 @@ func isOutageFault(f *core.Fault) bool {
 	switch f.Code {
 	case core.FaultDenied, core.FaultUnavailable, core.FaultTimeout:
 		return true
-	// A half-written credential file or a load balancer's error page can cause these.
+	// A half-written credential file or a load balancer's error page can cause these codes.
 	case core.FaultInvalid, core.FaultUnsupported:
 		return len(f.Diagnostics) > 0
 	default:

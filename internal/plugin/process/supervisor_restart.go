@@ -30,8 +30,8 @@ const (
 	defaultRetry   = time.Minute
 )
 
-// maxFirstConnectDelay replaces Max while an Optional plugin waits for its first connection, so that
-// it notices the broker about as soon as a running plugin would.
+// maxFirstConnectDelay replaces Max until an Optional plugin has connected once. The plugin then
+// finds an available broker about as quickly as a running plugin would reconnect.
 const maxFirstConnectDelay = 4 * time.Second
 
 func (p RestartPolicy) withDefaults() RestartPolicy {
@@ -55,7 +55,7 @@ type breaker struct {
 	policy       RestartPolicy
 	crashes      []time.Time // times of the crashes within policy.Within, oldest first
 	since        time.Time   // time of the first crash that counted toward opening the breaker
-	totalCrashes int         // number of crashes from that time on
+	totalCrashes int         // number of crashes counted from the time in the field above
 	open         bool
 	onTrial      bool // the current generation was started while the breaker was open
 }

@@ -27,7 +27,7 @@ type supervision struct {
 
 	mu            sync.Mutex
 	link          *transportpb.LinkState
-	stats         map[uint32]*transportpb.SubscriptionStats // by registration
+	stats         map[uint32]*transportpb.SubscriptionStats // the latest stats, by registration ID
 	resume        []byte
 	resumePending bool // takeResume has not returned the latest state yet
 }
@@ -106,7 +106,7 @@ func (m *supervision) sendHeartbeats(ctx context.Context, stream link.SuperviseS
 	interval, maxMissed, level := h.Heartbeats()
 	err := stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_LogLevel{LogLevel: level}})
 	if err != nil || interval <= 0 {
-		return // receive reports a failed stream
+		return // the method receive reports the stream's error
 	}
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

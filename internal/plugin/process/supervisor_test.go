@@ -27,7 +27,7 @@ type supervisorFixture struct {
 	events []string
 	fakes  []*fakeGeneration
 	change func(f *fakeGeneration) // modifies each new generation
-	failed func(n uint64) error    // returning an error makes the start of generation n fail
+	failed func(n uint64) error    // if it returns an error, generation n fails to start
 	up     func(ctx context.Context, f *fakeGeneration) error
 }
 
@@ -399,7 +399,7 @@ func TestSuperviseThatCannotBeOpened(t *testing.T) {
 	})
 }
 
-// Link states and resume states that arrive during Up are reported after it, and only the latest of each kind.
+// Link and resume states that arrive during the Up hook are reported after it returns. Only the latest of each is kept.
 func TestReportsAreDeferredUntilUpReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		linkState := func(up bool, reason string) *transportpb.SuperviseResponse {

@@ -80,7 +80,8 @@ func collectN(t *testing.T, collect func(context.Context, conform.Place, func(),
 	return got
 }
 
-// For a stdio plugin, a command's descriptor 3 is the other end of the plugin's stdin or stdout, in blocking mode.
+// For a stdio plugin, an injector or collector gets a pipe to the plugin's stdin or stdout as descriptor 3.
+// The pipe is in blocking mode.
 func TestStdio(t *testing.T) {
 	stdin := pipe(t)
 	inject := Inject(sh(`cat >&3; echo end >&3`))

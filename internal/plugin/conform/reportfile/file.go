@@ -60,7 +60,7 @@ func writeAtomically(path string, text []byte) (err error) {
 	defer func() {
 		if err != nil {
 			_ = f.Close()           // may be closed already
-			_ = os.Remove(f.Name()) // the first error is the useful one
+			_ = os.Remove(f.Name()) // return the original error, not this one
 			err = fmt.Errorf("write report %s: %w", path, err)
 		}
 	}()

@@ -77,7 +77,7 @@ type Profile struct {
 	Exclusive      bool `json:"exclusive,omitempty"`       // no other consumer competes for the messages
 	ContinuesCount bool `json:"continues_count,omitempty"` // the count continues from the retry count header
 	OrdersKeys     bool `json:"orders_keys,omitempty"`     // the broker keeps each key's order
-	Refunds        bool `json:"refunds,omitempty"`         // an unstarted message can go back uncounted
+	Refunds        bool `json:"refunds,omitempty"`         // a requeue can leave the delivery count unchanged
 }
 
 // Publishing holds the destination's capabilities.
@@ -94,8 +94,8 @@ type Publishing struct {
 	Drops       bool            `json:"drops,omitempty"`      // a confirmed message can be discarded when a consumer falls behind
 	Compresses  bool            `json:"compresses,omitempty"` // a message above MaxBytes may fit once it is compressed
 
-	ForwardsCarry bool `json:"forwards_carry,omitempty"` // forwards get the carry of their delivery
-	Chains        bool `json:"chains,omitempty"`         // chains of publishes keep their order
+	ForwardsCarry bool `json:"forwards_carry,omitempty"` // the host passes a delivery's carry when it forwards the message
+	Chains        bool `json:"chains,omitempty"`         // the plugin keeps the order of chained publishes
 }
 
 // Run holds the timing and totals of a run.

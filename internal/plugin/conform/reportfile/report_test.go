@@ -53,7 +53,7 @@ func fullReport() *conform.Report {
 	}
 }
 
-// minimalReport returns the report of a plugin without capabilities.
+// minimalReport returns a conformance report for a plugin that has no capabilities.
 func minimalReport() *conform.Report {
 	return &conform.Report{
 		Plugin:   conform.Plugin{Name: "test", Protocol: 1, Digest: conform.Digest(nil, nil), Subscription: "x"},
