@@ -42,7 +42,7 @@ type Credit struct {
 // VerdictRun applies one verdict to Count deliveries with consecutive IDs.
 type VerdictRun struct {
 	First      uint64
-	Count      uint64 // 0 is read as 1
+	Count      uint64 // number of deliveries; 0 means 1
 	Kind       core.VerdictKind
 	Delay      time.Duration
 	Hold       time.Duration
@@ -86,7 +86,7 @@ type Delivery struct {
 // SettleResult is the result of the verdicts for Count deliveries with consecutive IDs.
 type SettleResult struct {
 	First  uint64
-	Count  uint64 // 0 is read as 1
+	Count  uint64 // number of deliveries; 0 means 1
 	Status SettleStatus
 	Fault  *core.Fault
 }
@@ -114,7 +114,7 @@ type Outgoing struct {
 	Chain        uint64
 	ChainIndex   uint64
 	Options      []byte    // one JSON object, nil = none
-	Schedule     *Schedule // used by the host alone, and never sent; nil without a time or a name
+	Schedule     *Schedule // when to send the message, or nil; stays in the host and is not encoded
 }
 
 // Schedule is the time at which the application wants a message to be sent.

@@ -123,7 +123,7 @@ func FuzzPublishResponse(f *testing.F) {
 	})
 }
 
-// Two-byte entries need the most memory per input byte. The decoder rejects a flood of them before it allocates much.
+// Two-byte entries expand the most when decoded. The decoder must reject a huge list of them before it allocates much.
 func TestFloodOfTinyEntriesUsesBoundedMemory(t *testing.T) {
 	const n = 1 << 20
 	flood := make([]byte, 0, 2*n+16)

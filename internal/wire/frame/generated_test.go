@@ -39,7 +39,7 @@ func plainFault(g *pb.Fault) *core.Fault {
 	return f
 }
 
-// known mimics the codec, which maps an unknown enum value to unspecified.
+// known returns v, or 0 (unspecified) if v is outside the enum's range. The codec does the same.
 func known(v, last int32) uint8 {
 	if v < 0 || v > last {
 		return 0

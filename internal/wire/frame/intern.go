@@ -53,7 +53,7 @@ func (in *interner) intern(b []byte) string {
 
 func (in *interner) beginMessage() { in.pos = 0 }
 
-// lookup returns b from the hash table, replacing the slot's string on a miss.
+// lookup returns the cached string that equals b. On a miss, it stores a copy of b in the hash table.
 func (in *interner) lookup(b []byte) string {
 	slot := &in.slots[maphash.Bytes(internSeed, b)%internSlots]
 	if *slot != string(b) {

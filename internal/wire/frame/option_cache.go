@@ -4,7 +4,7 @@ package frame
 
 import "sync"
 
-// The cache's limits. A typical service uses fewer and shorter options.
+// These constants limit the cache. A typical service stays well below them.
 const (
 	maxCachedOptions = 64
 	maxCachedSize    = 512

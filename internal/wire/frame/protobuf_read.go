@@ -136,8 +136,8 @@ func (r *reader) header(h *core.Header, in *interner) error {
 	return nil
 }
 
-// readEntries decodes each embedded message in field 1 with read and appends it to
-// list. It fails if there are more than MaxEntries.
+// readEntries calls the function read to decode each embedded message in field 1, and appends the
+// results to list. It fails if there are more than MaxEntries.
 func readEntries[T any](b []byte, list []T, read func(b []byte, entry *T) error) ([]T, error) {
 	for m := (reader{b: b}); m.more(); {
 		tag, err := m.tag()

@@ -9,7 +9,7 @@ type splitter[T any] struct {
 	maxEntries int
 	size       func(*T) int
 	nextCount  int // entries in the next frame
-	nextSize   int // their encoded size
+	nextSize   int // encoded size of the next frame's entries
 }
 
 func newSplitter[T any](entries []T, max int, size func(*T) int) splitter[T] {

@@ -210,7 +210,7 @@ func TestPublishing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const n = 1000 // more than a frame holds
+		const n = 1000 // too many messages for one frame
 		p := frame.NewPublishes()
 		for i := range n {
 			p.Items = append(p.Items, frame.Outgoing{ID: uint64(i + 1), Message: core.Message{Payload: fmt.Append(nil, i)}})

@@ -15,7 +15,7 @@ import (
 // would otherwise probe the bandwidth with a ping after most frames.
 const flowWindow = 4 << 20
 
-// DialOptions returns the client's equivalent of the windows in ServerOptions.
+// DialOptions returns client options that set the same HTTP/2 flow control windows as ServerOptions.
 func DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow)}
 }
@@ -47,7 +47,7 @@ type writer interface {
 	Append(b []byte) []byte
 }
 
-// reader is a message with its own decoder. read takes ownership of the slab.
+// reader is a message with its own decoder. Its read method takes ownership of the slab.
 type reader interface {
 	read(slab *[]byte) error
 }

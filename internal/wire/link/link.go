@@ -58,7 +58,7 @@ type PublishStream interface {
 	Recv(rs []frame.Receipt) ([]frame.Receipt, error)
 }
 
-// SuperviseStream is the host's side of supervision.
+// SuperviseStream is the host's side of the stream for heartbeats and status reports.
 type SuperviseStream interface {
 	Send(r *transportpb.SuperviseRequest) error
 	CloseSend() error
@@ -112,7 +112,7 @@ type ServerPublishStream interface {
 	Recv() (*frame.Publishes, error)
 }
 
-// ServerSuperviseStream is the plugin's side of supervision.
+// ServerSuperviseStream is the plugin's side of the stream for heartbeats and status reports.
 type ServerSuperviseStream interface {
 	Context() context.Context
 	Send(r *transportpb.SuperviseResponse) error

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// server is a plugin built from functions. A nil function returns an unsupported fault.
+// server is a fake plugin whose methods call these function fields. A nil field yields FaultUnsupported.
 type server struct {
 	describe  func(ctx context.Context, r *pb.DescribeRequest) (*pb.DescribeResponse, error)
 	request   func(ctx context.Context, r *pb.RequestRequest) (*pb.RequestResponse, error)
@@ -107,7 +107,7 @@ func (s *server) Supervise(st link.ServerSuperviseStream) error {
 	return s.supervise(st)
 }
 
-// opener opens a link to s. Calling die simulates a plugin crash.
+// opener opens a link to s. Calling the returned function die simulates a plugin crash.
 type opener func(t testing.TB, s link.Server) (l link.Link, die func())
 
 // forEachLink runs test over each kind of link, in a synctest bubble: a wait that never

@@ -76,8 +76,7 @@ type callResult[Out any] struct {
 	err error
 }
 
-// localCall calls a server method in a goroutine. Like a gRPC call, it returns early if
-// ctx ends.
+// localCall calls a server method in a goroutine. Like a gRPC call, it returns early if ctx ends.
 func localCall[In, Out any, PIn message[In], POut message[Out]](
 	ctx context.Context, l *LocalLink, in PIn, call func(ctx context.Context, r *In) (*Out, error),
 ) (*Out, error) {

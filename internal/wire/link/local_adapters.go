@@ -55,7 +55,7 @@ func (s *localSubscribe) Recv(r *frame.SubscribeResponse) (err error) {
 // localServerSubscribe is the server's side of a subscription.
 type localServerSubscribe struct {
 	*localStream[*localRequest, frame.SubscribeResponse]
-	last *localRequest // in use by the server until its next Recv
+	last *localRequest // the latest request, which the server may use until its next Recv
 }
 
 func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
@@ -88,7 +88,7 @@ func (s *localServerSubscribe) Send(r *frame.SubscribeResponse) error {
 	return err
 }
 
-// sendFrame passes the reference to d to the host, or releases it on failure.
+// sendFrame sends d to the host, which takes over the caller's reference. On failure it releases d.
 func (s *localServerSubscribe) sendFrame(d *frame.Deliveries) error {
 	err := s.serverSend(frame.SubscribeResponse{Deliveries: d})
 	if err != nil {
@@ -137,7 +137,7 @@ func (s *localPublish) Send(p *frame.Publishes) error {
 	return err
 }
 
-// sendFrame passes the reference to p to the server, or releases it on failure.
+// sendFrame sends p to the server, which takes over the caller's reference. On failure it releases p.
 func (s *localPublish) sendFrame(p *frame.Publishes) error {
 	err := s.hostSend(p)
 	if err != nil {

@@ -27,7 +27,7 @@ type localStream[Up, Down any] struct {
 	closeOnce  sync.Once
 	halfClosed chan struct{} // closed by CloseSend
 	returned   chan struct{} // closed when the server's handler has returned
-	err        error         // the server's error; set before returned is closed
+	err        error         // the server's error, valid once the channel above is closed
 }
 
 // openLocal opens a stream and runs serve in a goroutine. serve must return when the

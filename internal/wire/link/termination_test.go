@@ -259,7 +259,7 @@ func TestLargest(t *testing.T) {
 	}
 }
 
-// crossBoth delivers message between two small ones, and then publishes it.
+// crossBoth sends the message in both directions: as a delivery between two small ones, and then as a publish.
 func crossBoth(t *testing.T, open opener, message core.Message) {
 	t.Helper()
 	l, _ := open(t, &server{
