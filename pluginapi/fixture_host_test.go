@@ -27,8 +27,8 @@ type testHost struct {
 	level  *slog.LevelVar
 }
 
-// serve starts a server for t. It is closed and its calls are waited for when
-// the test ends.
+// serve starts a server for the transport t. When the test ends, it closes the server and waits for
+// running calls.
 func serve(tb testing.TB, t Transport) *testHost {
 	tb.Helper()
 	return serveWithTimeout(tb, t, waittest.Timeout)

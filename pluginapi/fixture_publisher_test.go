@@ -57,7 +57,7 @@ func (p *sender) read() {
 	}
 }
 
-// send publishes a frame and returns the ids.
+// send publishes the messages in one frame and returns their IDs.
 func (p *sender) send(ms ...frame.Outgoing) []uint64 {
 	p.tb.Helper()
 	f := frame.NewPublishes()

@@ -154,7 +154,7 @@ func (t *queueTransport) queue(name string) *queue {
 	return q
 }
 
-// queue is a queue and its one subscription.
+// queue is an in-memory queue that also acts as its own subscription.
 type queue struct {
 	t    *queueTransport
 	name string
@@ -208,7 +208,7 @@ func (q *queue) fill(n, size int) {
 	}
 }
 
-// putBatch queues a batch of voids, reports or CaughtUp.
+// putBatch makes the next Receive return the voids, reports and CaughtUp flag of b.
 func (q *queue) putBatch(b Batch) {
 	q.mu.Lock()
 	q.events.Voids = append(q.events.Voids, b.Voids...)

@@ -87,7 +87,7 @@ type pluginProcess struct {
 	log    *slog.Logger
 
 	handshakeStarted atomic.Bool // go-plugin is about to write the handshake
-	redirectOnce     sync.Once   // guards redirectOutput
+	redirectOnce     sync.Once   // makes redirectOutput run only once
 }
 
 func newPlugin(t Transport) *pluginProcess {

@@ -46,7 +46,7 @@ const (
 // there.
 func removeRunDir(path string) {
 	if !filepath.IsAbs(path) || !strings.HasPrefix(filepath.Base(path), handshake.RunDirPrefix) {
-		return // leave alone a directory that no host created
+		return // never remove a directory that a host did not create
 	}
 	for deadline := time.Now().Add(removeTimeout); time.Now().Before(deadline); time.Sleep(removeInterval) {
 		_ = os.RemoveAll(path)

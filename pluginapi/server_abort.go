@@ -12,11 +12,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// abortInterval is how often an abort is repeated until the transport has received all publishes that it covers.
+// abortInterval is the time between repeated aborts, while some of the publishes have not reached the transport.
 const abortInterval = 20 * time.Millisecond
 
-// AbortPublishes stops the publishes up to an ID from reaching the broker late. It aborts repeatedly, and
-// does not first wait until the transport has them all, because Publish may be blocked on a dead connection.
+// AbortPublishes keeps the publishes up to an ID from reaching the broker late. It aborts repeatedly until the
+// transport has seen them all. It cannot wait for that first, because Publish may be blocked on a dead connection.
 func (s *server) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	const call = "abort publishes"
 	d, conn, err := s.requireConn(call)
@@ -43,7 +43,7 @@ func (s *server) AbortPublishes(ctx context.Context, r *transportpb.AbortPublish
 	}
 }
 
-// hasDispatched reports whether each publish up to id was refused, or its call of Conn.Publish has returned.
+// hasDispatched reports whether every publish up to id was refused or passed to a Conn.Publish that has returned.
 func (s *server) hasDispatched(id uint64) bool {
 	s.mu.Lock()
 	p := s.publisher

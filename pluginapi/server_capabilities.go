@@ -106,10 +106,9 @@ func widerPublishingField(p, bound core.Publishing) string {
 	return ""
 }
 
-// includesHeaderMode reports whether a destination may have the given header mode, if
-// the transport's Spec declares the mode in the bound argument. Declaring native binary
-// headers allows every mode. Enveloped headers also carry any bytes, but rank lower
-// because they change the payload.
+// includesHeaderMode reports whether a destination may use the given header mode when the
+// transport's Spec declares bound. Declaring native binary headers allows every mode. Enveloped
+// headers also carry any bytes, but rank lower because they change the payload.
 func includesHeaderMode(bound, mode core.HeaderMode) bool {
 	switch mode {
 	case core.HeadersNone:

@@ -84,7 +84,7 @@ func TestWiderPublishingFieldNamesTheFieldThatExceedsTheCeiling(t *testing.T) {
 	}
 }
 
-// Capabilities never exceed themselves. If a fits within b and b fits within c, then a fits within c.
+// Every set of capabilities fits within itself. If a fits within b, and b within c, then a fits within c.
 func TestFittingWithinACeilingIsReflexiveAndTransitive(t *testing.T) {
 	set := rapid.Custom(func(t *rapid.T) core.Capabilities {
 		limit := rapid.Int64Range(0, 3)

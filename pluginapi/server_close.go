@@ -136,8 +136,8 @@ func (s *server) runShutdown(ctx context.Context, applyVerdicts bool, grace time
 	return resume, err
 }
 
-// closeConn calls the transport's Close and waits until it returns, or for the grace
-// period after ctx is done. If killed is true, it does not warn of an incomplete flush.
+// closeConn calls the transport's Close and waits for it, at most for the grace period after
+// ctx is done. The flag killed suppresses the warning about an incomplete flush.
 func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, killed bool) ([]byte, error) {
 	type closeResult struct {
 		resume []byte

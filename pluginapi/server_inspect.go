@@ -59,8 +59,8 @@ func (s *server) Inspect(ctx context.Context, r *transportpb.InspectRequest) (*t
 // Usage omits entries with invalid options.
 type inspectCall struct {
 	usage                Usage
-	hostIDs              []uint32 // host's id of each registration in usage
-	hostIndexes          []int    // host's index of each destination in usage
+	hostIDs              []uint32 // the host's id for each element of usage.Registrations
+	hostIndexes          []int    // the index in the host's request of each destination in usage
 	request              *transportpb.InspectRequest
 	invalidRegistrations map[int][]Finding // findings about options, by index in the request
 	invalidDestinations  map[int][]Finding // findings about options, by index in the request
@@ -206,7 +206,7 @@ func findingsToProto(fs []Finding) []*transportpb.Finding {
 	return selectFindings(fs, func(f Finding) bool { return f.Warning || !f.Risk })
 }
 
-// risksToProto returns the risks. They have fields of their own, which older hosts ignore.
+// risksToProto converts the findings that have Risk set. Risks use separate fields, which older hosts ignore.
 func risksToProto(fs []Finding) []*transportpb.Finding {
 	return selectFindings(fs, func(f Finding) bool { return f.Risk })
 }

@@ -26,10 +26,10 @@ const (
 
 // publisher serves the endpoint's publish stream with three goroutines:
 //
-//   - read validates and queues frames (batches of messages from the host), and never
-//     waits for the transport.
-//   - dispatch passes them to Conn.Publish in order.
-//   - writeReceipts sends receipts as they arrive.
+//   - The method read validates and queues frames (batches of messages from the host). It
+//     never waits for the transport.
+//   - The method dispatch passes them to Conn.Publish in order.
+//   - The method writeReceipts sends receipts as they arrive.
 type publisher struct {
 	server *server
 	log    *slog.Logger
@@ -38,15 +38,15 @@ type publisher struct {
 	stream link.ServerPublishStream
 
 	mu               sync.Mutex
-	queue            []*publishCall            // waiting for dispatch
+	queue            []*publishCall            // calls that have not been passed to the transport yet
 	dispatching      bool                      // Conn.Publish is running
-	lastID           uint64                    // of the latest message that was read
+	lastID           uint64                    // the ID of the latest message read from the host
 	dispatchFrom     uint64                    // the first ID in the latest call of Conn.Publish
-	dispatchedCalls  map[*publishCall]struct{} // dispatched and waiting for receipts
+	dispatchedCalls  map[*publishCall]struct{} // calls passed to the transport that still lack receipts
 	freeCalls        []*publishCall
 	inFlight         int // messages without a receipt, queued ones included
 	inFlightBytes    int64
-	receipts         []frame.Receipt // waiting to be sent
+	receipts         []frame.Receipt // receipts that are waiting to be sent to the host
 	writing          bool            // writeReceipts is sending a batch
 	readEnded        bool            // the host has half-closed the stream, or reading failed
 	closed           bool            // the endpoint is closing, so new messages are refused
@@ -123,8 +123,8 @@ func (p *publisher) run() error {
 	return err
 }
 
-// readUntilSendFails runs read on a new goroutine and returns its error, or a send
-// error if one comes first. The goroutine exits when the stream ends.
+// readUntilSendFails calls the function read on a new goroutine, and returns its error or an
+// earlier send error. The goroutine exits when the stream ends.
 func (p *publisher) readUntilSendFails(read func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- read() }()
@@ -301,7 +301,7 @@ func (p *publisher) writeReceipts() {
 		for rest := out; len(rest) > 0; {
 			n := min(len(rest), frame.MaxItems)
 			if err := p.stream.Send(rest[:n]); err != nil {
-				p.sendErr <- err // make run end the stream
+				p.sendErr <- err // the method run receives this and ends the stream
 				return
 			}
 			rest = rest[n:]

@@ -27,7 +27,7 @@ func (s *server) queueStore(conn Conn) (store string) {
 	return convert.ValidUTF8(store)
 }
 
-// callQueues calls f with the connection, if that implements Optional. It returns a fault or nil.
+// callQueues calls f with the connection, if it implements the interface Optional. It returns a fault or nil.
 func callQueues[Optional QueueLister](ctx context.Context, s *server, call string, f func(context.Context, Optional) error) error {
 	d, conn, err := s.requireConn(call)
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *server) ListQueues(ctx context.Context, _ *transportpb.ListQueuesReques
 	return response, callQueues(ctx, s, "list queues", func(ctx context.Context, l QueueLister) error {
 		queues, err := l.Queues(ctx)
 		for _, q := range queues {
-			if utf8.ValidString(q.Name) && utf8.ValidString(q.Group) { // services can use only UTF-8 names
+			if utf8.ValidString(q.Name) && utf8.ValidString(q.Group) { // omit other queues, because a service can subscribe only to UTF-8 names
 				response.Queues = append(response.Queues, &transportpb.Queue{Name: q.Name, Group: q.Group})
 			}
 		}

@@ -23,7 +23,7 @@ func TestRequest(t *testing.T) {
 	if _, err = ask("nobody"); err == nil || toFault("", err).Code != core.FaultNotFound {
 		t.Errorf("request to nobody: %v", err)
 	}
-	if _, err = ask("large"); err == nil || toFault("", err).Code != core.FaultExhausted { // FaultTooLarge would mean that the request was not sent
+	if _, err = ask("large"); err == nil || toFault("", err).Code != core.FaultExhausted { // not FaultTooLarge, which means that the request was never sent
 		t.Errorf("a reply beyond the limit: %v", err)
 	}
 	tr = newQueueTransport(fullCapabilities())

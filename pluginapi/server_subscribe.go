@@ -53,13 +53,13 @@ type subscription struct {
 	paused   bool // the last state set on the Pauser; used only by the goroutine that reads requests
 	canSeek  bool
 
-	acceptsHandover bool // the host acts on a Handover message
+	acceptsHandover bool // the host supports Handover messages
 
 	ctx    context.Context //nolint:containedctx // passed to the transport; canceled when the stream ends
 	cancel context.CancelFunc
 
 	sendMu             sync.Mutex
-	sendClosed         atomic.Bool             // the stream has ended, so sends fail
+	sendClosed         atomic.Bool             // the stream has ended, so every send fails
 	deliveriesResponse frame.SubscribeResponse // reused to send deliveries
 	sendingRefs        []*memoryRef            // the transport's buffers that the frame being sent refers to
 	sendCopiesData     bool                    // stream.Send copies the data, so the transport can reuse its buffers afterwards
@@ -125,7 +125,7 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 	}
 	defer s.unregister(r.Start.GetRegistration().GetId(), sub)
 	health := s.supervision.watch(sub, r.Start)
-	defer health.close() // runs before unregister lets the registration be opened again
+	defer health.close() // must run before unregister, which allows the subscription to be reopened
 	return sub.run()
 }
 
@@ -320,8 +320,8 @@ func (sub *subscription) run() error {
 	return err
 }
 
-// readUntilSendFails runs read on a new goroutine and returns its error, or a send
-// error if one comes first. The goroutine exits when the stream ends.
+// readUntilSendFails calls the function read on a new goroutine, and returns its error or an
+// earlier send error. The goroutine exits when the stream ends.
 func (sub *subscription) readUntilSendFails(read func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- read() }()

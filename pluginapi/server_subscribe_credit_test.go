@@ -355,7 +355,7 @@ func TestReceiveThatDoesNotBlock(t *testing.T) {
 		}
 		b := serve(t, tr).connect()
 		st := b.subscribe("q")
-		synctest.Wait() // let the receiver block first, or the credit's wakeup could cut a pause short
+		synctest.Wait() // let the receiver block first, or granting credit could wake it from a pause early
 		start := time.Now()
 		st.credit(10, 1<<20)
 		st.wait("Ended", func() bool { return len(st.ended) == 1 })

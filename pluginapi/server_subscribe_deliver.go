@@ -83,7 +83,7 @@ func (r *receiver) validateDelivery(d *Delivery) *core.Fault {
 	switch counts := sub.profiles[d.Profile].Counts == core.CountNative; {
 	case !counts:
 		d.Attempt = 0
-	case d.Attempt == 0: // refuse a count of 0, with which the attempt limit would never be reached
+	case d.Attempt == 0: // without a delivery count, the attempt limit would never be reached
 		return contractFault(sub.label, "deliveries.attempt",
 			fmt.Sprintf("is 0, but profile %d declares a delivery count", d.Profile),
 			"set Attempt, starting at 1, or leave Counts at CountNone")
@@ -220,7 +220,7 @@ func (r *receiver) applyVoid(v *Void) {
 		r.pending = kept
 	}
 	sub := r.sub
-	var deferred []frame.SettleResult // "stale" results for voided deliveries whose requeue [Held] had not yet accepted
+	var deferred []frame.SettleResult // "stale" results for voided deliveries whose requeue was still over Held's limit
 	sub.mu.Lock()
 	all := sub.ledger.AppendAll(r.ids[:0])
 	r.ids = all[:0]

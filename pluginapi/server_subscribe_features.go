@@ -57,7 +57,7 @@ func featuresOf(s Subscription) features {
 	return f
 }
 
-// passedThrough returns the features that a wrapper leaves to the subscription inside it.
+// passedThrough returns the features that a wrapper forwards unchanged to the wrapped subscription.
 func (f features) passedThrough() features {
 	return features{stopper: f.stopper, pauser: f.pauser, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
 }

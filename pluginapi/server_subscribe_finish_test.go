@@ -47,7 +47,7 @@ func TestFinishIsCalledOnlyOnAGracefulEnd(t *testing.T) {
 	settling := make(chan struct{}, 1)
 	for name, c := range map[string]struct {
 		explode bool
-		stuck   string // the call that does not return
+		stuck   string // names the method that hangs in this case
 		end     func(b *testHost, st *stream, q *queue)
 		want    []string
 	}{
@@ -191,7 +191,7 @@ func TestNoFinishWithAReceiveInFlight(t *testing.T) {
 	})
 }
 
-// closeRecorder reports the recorded calls when it is closed.
+// closeRecorder sends its recorded calls on a channel when Close is called.
 type closeRecorder struct {
 	finishing
 	closed chan []string
@@ -246,7 +246,7 @@ func TestHeldPassesUnsentRequeuesToFinish(t *testing.T) {
 	})
 }
 
-// A requeue that fails while Finish stops the wrapper still counts as held.
+// If a requeue fails while Finish is stopping Held, its handle is still passed to the source's Finish.
 func TestHeldPassesAFailedRequeueToFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &finishRecorder{source: newSource(requeueNow())}

@@ -20,7 +20,7 @@ type subscriptionHealth struct {
 	supervision    *supervision
 	id             uint32
 	name           string
-	acceptsProblem bool // the host acts on SubscriptionStats.problem
+	acceptsProblem bool // the host supports the field SubscriptionStats.problem
 
 	// The supervision's lock guards these fields.
 	stats   Stats
@@ -101,7 +101,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	if h.acceptsProblem || !problemChanged {
 		return
 	}
-	// An older host ignores a subscription's problem, so report the link as down to make that host unready.
+	// An older host ignores per-subscription problems. Report the link as down, so that it becomes unready.
 	s.down = slices.DeleteFunc(s.down, func(other *subscriptionHealth) bool { return other == h })
 	if problem != "" {
 		s.down = append(s.down, h)

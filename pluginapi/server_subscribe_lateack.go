@@ -12,7 +12,7 @@ const maxLateAcks = 2048
 type lateAckTable struct {
 	enabled bool
 	handles map[uint64]any
-	order   []uint64 // ids, oldest first; may include ids that take has removed from handles
+	order   []uint64 // ids, oldest first; may include ids that are no longer in the map
 }
 
 func (t *lateAckTable) add(id uint64, handle any) {
@@ -34,7 +34,7 @@ func (t *lateAckTable) add(id uint64, handle any) {
 // message that must now be redelivered.
 func (t *lateAckTable) clear() { t.handles, t.order = nil, nil }
 
-// appendRange appends the remembered ids from first to last, in no fixed order.
+// appendRange appends the remembered ids in the range [first, last] to ids, in no fixed order.
 func (t *lateAckTable) appendRange(ids []uint64, first, last uint64) []uint64 {
 	if last-first < uint64(len(t.handles)) {
 		for n := range last - first + 1 {

@@ -17,8 +17,8 @@ type countingMemory struct{ times atomic.Int32 }
 func (r *countingMemory) Release() { r.times.Add(1) }
 
 // serveWithMemory opens a subscription that returns batches of the given sizes, each
-// with its own Memory. Batches after the first wait until rest is closed. copies says
-// whether the stream copies what it sends.
+// with its own Memory. Later batches wait until the channel rest is closed. If the parameter
+// copies is true, the stream copies the deliveries that it sends.
 func serveWithMemory(t *testing.T, copies bool, credit frame.Credit, rest <-chan struct{}, sizes ...int) (*slowStream, *subscription, []*countingMemory) {
 	t.Helper()
 	memory := make([]*countingMemory, len(sizes))
@@ -65,7 +65,7 @@ func TestMemoryIsReleasedAfterItsLastFrameIsSent(t *testing.T) {
 	s, x, memory := serveWithMemory(t, true, wide, rest, 1, 3, 2, frame.MaxItems+10)
 	for _, want := range []struct {
 		frame string
-		back  int // batches that are released by the time this frame is being sent
+		back  int // the number of batches released by the time this frame is sent
 	}{{"1-1", 0}, {"2-257", 1}, {"258-272", 3}} {
 		if got := <-s.sent; got != want.frame {
 			t.Fatalf("sent %s, want %s", got, want.frame)

@@ -32,8 +32,8 @@ type notice struct {
 	sent chan struct{}
 }
 
-// notify makes the receiver goroutine call send, and waits for that. If ctx ends first, it cancels the
-// notice, because a late handover could affect deliveries that arrived after the scope was reassigned.
+// notify makes the receiver goroutine call the function send, and waits for the call. If ctx ends first, the
+// call is canceled, because a late handover could affect deliveries that arrived after the scope was reassigned.
 func (sub *subscription) notify(ctx context.Context, send func()) error {
 	n := &notice{send: send, sent: make(chan struct{})}
 	sub.mu.Lock()
@@ -67,7 +67,7 @@ func (r *receiver) sendNotices() {
 	}
 }
 
-// handOver is the function that a [HandoverRequester] calls.
+// handOver runs a handover of the scopes. The SDK passes it to [HandoverRequester.SetHandoverFunc].
 func (sub *subscription) handOver(ctx context.Context, scopes []string) error {
 	if len(scopes) == 0 {
 		return nil
@@ -125,7 +125,7 @@ func (r *receiver) beginHandover(ctx context.Context, scopes []string) []uint64 
 func (sub *subscription) watchDelivery(id uint64) <-chan struct{} {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if e := sub.ledger.Find(id); e == nil || e.Deferred { // a deferred requeue only waits for its delay
+	if e := sub.ledger.Find(id); e == nil || e.Deferred { // the host is done with a deferred requeue, which only awaits its delay
 		return nil
 	}
 	if sub.ledgerChanged == nil {
@@ -134,7 +134,7 @@ func (sub *subscription) watchDelivery(id uint64) <-chan struct{} {
 	return sub.ledgerChanged
 }
 
-// wakeHandovers makes the waiting handovers check their deliveries. The caller holds sub.mu.
+// wakeHandovers wakes the waiting handovers, so that they recheck their deliveries. The caller holds sub.mu.
 func (sub *subscription) wakeHandovers() {
 	if sub.ledgerChanged != nil {
 		close(sub.ledgerChanged)

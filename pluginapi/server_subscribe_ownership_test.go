@@ -73,7 +73,7 @@ func (setup groupSetup) run(t *testing.T, test func(t *testing.T, g *groupQueue,
 	})
 }
 
-// deliver sends the host one message for each scope.
+// deliver sends one message for each scope to the host.
 func (g *groupQueue) deliver(st *stream, scopes ...string) {
 	for _, scope := range scopes {
 		g.put(Delivery{Scope: scope})
@@ -133,11 +133,11 @@ func TestHandoverWaitsForTheVerdictsOfItsScopesOnly(t *testing.T) {
 			t.Errorf("got handover %v, want scopes a and c, and 10s", h)
 		}
 		g.put(Delivery{Scope: "b"})
-		st.got(5) // other scopes continue
+		st.got(5) // deliveries continue in the other scopes
 		st.settle(frame.VerdictRun{First: 4, Kind: core.VerdictRelease})
 		wantWaiting(t, result)
 		st.settle(ack(1), ack(3))
-		wantWaiting(t, result) // Settle has not returned
+		wantWaiting(t, result) // the handover is still waiting, because Settle has not returned
 		close(applied)
 		wantResult(t, result, nil, 0)
 	})

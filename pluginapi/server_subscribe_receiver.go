@@ -41,12 +41,12 @@ type receiver struct {
 	ctx    context.Context //nolint:containedctx // for Receive; recreated after it is canceled
 	cancel context.CancelFunc
 
-	// receiveWindow is the window in which the running Receive began; see fits.
+	// receiveWindow is the window at the time when the running Receive began. See the method fits.
 	receiveWindow frame.Credit
 
-	pending               []Delivery  // received, but waiting for room in the window
-	caughtUp              bool        // once pending is empty, tell the host that the backlog is empty
-	ending                bool        // end the subscription once pending is empty
+	pending               []Delivery  // received deliveries that are waiting for room in the window
+	caughtUp              bool        // tell the host that the backlog is empty, once r.pending is empty
+	ending                bool        // end the subscription once r.pending is empty
 	fault                 *core.Fault // the reason for ending; nil for a normal end
 	stopNotified          bool        // StopIntake was called or is not implemented
 	transportExceededRoom bool        // Receive has returned more deliveries than its Room allowed

@@ -17,7 +17,7 @@ import (
 // that returns one at a time still gets batching. The sender never waits for a frame to
 // fill.
 type frameBuilder struct {
-	f       *frame.Deliveries // nil if empty
+	f       *frame.Deliveries // the frame being built; nil if it has no deliveries
 	size    int64
 	lastLen int // length of the previous frame, used to size the next
 	refs    []*memoryRef

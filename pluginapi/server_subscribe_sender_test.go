@@ -20,7 +20,7 @@ import (
 type slowStream struct {
 	ctx  context.Context
 	in   chan frame.SubscribeRequest
-	sent chan string // describes each message as its Send begins
+	sent chan string // receives a description of each message when its Send begins
 	next chan struct{}
 }
 
@@ -167,7 +167,7 @@ func TestSingleDeliveriesShareAFrame(t *testing.T) {
 	}
 }
 
-// While the previous frame is being sent, the next one grows only up to its limits on count, size and credit.
+// While a frame is being sent, the next frame grows only until it reaches the count, size or credit limit.
 func TestWaitingFrameGrowsOnlyToItsLimits(t *testing.T) {
 	const much = 1 << 30
 	for name, tt := range map[string]struct {

@@ -26,7 +26,7 @@ type settler struct {
 	lateAcker LateAcker
 
 	runs           []frame.VerdictRun
-	pendingResults []pendingResult // in verdict order
+	pendingResults []pendingResult // results not yet sent, in verdict order
 	verdicts       []Verdict
 	lateAcks       []any // handles for AckLate
 	toRelease      []any // handles for Release
@@ -158,7 +158,7 @@ func (s *settler) addStale(first, count uint64) {
 	if count == 0 {
 		return
 	}
-	if first > 0 { // do not count id 0, which the host sends only to learn when earlier verdicts are done
+	if first > 0 { // do not count id 0, which the host sends as a barrier to wait for earlier verdicts
 		s.staleCount += count
 	}
 	s.pendingResults = append(s.pendingResults, pendingResult{id: first, count: count, status: frame.SettleStale})
@@ -309,7 +309,7 @@ func (s *settler) acceptDeferred(ids []uint64) {
 		switch {
 		case e == nil || !e.Settling:
 			continue
-		case !e.Deferred: // leave it to collectResults, because Settle has not returned yet
+		case !e.Deferred: // Settle has not returned yet, so collectResults will complete this verdict
 			e.AcceptedEarly = true
 			continue
 		case e.WantResult:

@@ -292,7 +292,7 @@ func TestReleaseAndSettleAreCalledInVerdictOrder(t *testing.T) {
 	}
 }
 
-// A message that was read before a seek is not acked late, because the source may deliver it again.
+// A late ack is not sent for a message that was read before a seek, because the source may deliver it again.
 func TestNoLateAckAfterASeek(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Seeks = true

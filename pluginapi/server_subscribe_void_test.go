@@ -166,7 +166,7 @@ func TestVoidWhileDeliveriesWaitForCredit(t *testing.T) {
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
 	st := b.subscribe("q")
-	st.credit(3, 1) // the payload of a fills the window, so b and c wait
+	st.credit(3, 1) // message "a" fills the byte window, so "b" and "c" wait
 	st.got(1)
 	q.putBatch(Batch{Voids: []Void{{Scope: "x"}}})
 	if got := st.got(2)[1].Scope; got != "y" {

@@ -47,9 +47,9 @@ type supervision struct {
 	resume           []byte                 // the latest resume state
 	resumeSent       bool                   // the host has the latest resume state
 
-	stats      map[uint32]*transportpb.SubscriptionStats // not yet sent, by registration id
-	connection LinkState                                 // as the transport last reported it
-	down       []*subscriptionHealth                     // subscriptions whose problem the host learns from the link state, oldest first
+	stats      map[uint32]*transportpb.SubscriptionStats // stats not yet sent, by registration id
+	connection LinkState                                 // the connection state that the transport last reported
+	down       []*subscriptionHealth                     // failing subscriptions, oldest first; reported as a down link to older hosts
 }
 
 func (s *supervision) init(log *slog.Logger) {

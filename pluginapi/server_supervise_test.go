@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// watcher is the host's side of supervision.
+// watcher is the host's side of the Supervise stream.
 type watcher struct {
 	tb testing.TB
 	s  link.SuperviseStream

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// AnySchema lets a stand-in transport accept another transport's options. It redacts all of their values.
+// AnySchema lets a test transport accept the options of the transport that it replaces. All values are redacted.
 func TestAnySchemaTakesAnyObject(t *testing.T) {
 	o, wrong := AnySchema().parseOptions([]byte(`{"qos":1,"token":"s3cret"}`))
 	if len(wrong) > 0 || string(o.JSON()) != `{"qos":1,"token":"s3cret"}` {

@@ -94,7 +94,7 @@ func (p *pollFD) close() error {
 type wakePipe struct {
 	r, w    *os.File
 	fd      int         // r's descriptor
-	pending atomic.Bool // the pipe holds a byte; wake writes no second one, so the pipe never fills
+	pending atomic.Bool // the pipe holds a byte; at most one is written, so the pipe never fills
 }
 
 func newWakePipe() (*wakePipe, error) {

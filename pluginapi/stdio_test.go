@@ -63,7 +63,7 @@ func flags(t *testing.T, fd int) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f & unix.O_NONBLOCK // macOS also reports whether the file was written to
+	return f & unix.O_NONBLOCK // ignore other flags: macOS sets one after the first write
 }
 
 // inBothBlockingModes runs test on blocking and non-blocking descriptors, and checks

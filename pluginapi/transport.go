@@ -238,7 +238,7 @@ type Target struct {
 type Inspection struct {
 	Registrations []RegistrationReport
 	Destinations  []TargetReport
-	Findings      []Finding // about the endpoint as a whole
+	Findings      []Finding // findings about the endpoint as a whole
 }
 
 // RegistrationReport gives the capabilities of one registration. It must have at
@@ -326,7 +326,7 @@ type ReceiptStatus uint8
 const (
 	ReceiptUnspecified ReceiptStatus = iota
 	ReceiptConfirmed                 // the publish met the destination's [core.Confirm] level
-	ReceiptRefused                   // not sent; the fault says who is to blame
+	ReceiptRefused                   // not sent; the fault gives the cause
 	ReceiptUnknown                   // may or may not have been sent
 )
 
@@ -454,8 +454,8 @@ const (
 	PositionUnspecified PositionKind = iota
 	PositionBeginning
 	PositionEnd
-	PositionTime  // see Position.Time
-	PositionExact // Position.Value holds a Delivery.Position
+	PositionTime  // seek to the time in Position.Time
+	PositionExact // seek to the Delivery.Position in Position.Value
 )
 
 // Position is a place to seek to.

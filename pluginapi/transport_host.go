@@ -27,7 +27,7 @@ func HostSilent(ctx context.Context) bool {
 // heartbeatsKey is the context key that HostSilent looks for.
 type heartbeatsKey struct{}
 
-// The host is silent after this many missed heartbeats, but not before minSilence.
+// The host counts as silent once it has missed silentBeats heartbeats and minSilence has passed.
 const (
 	silentBeats = 5
 	minSilence  = 5 * time.Second

@@ -67,9 +67,9 @@ type QueueQuery struct {
 
 // QueuePage is a part of a queue.
 type QueuePage struct {
-	Messages []QueuedMessage // may be empty although more follow
-	Next     string          // the Before of the next page; empty at the end
-	Skipped  int             // the messages that the filters have left out, for progress reports
+	Messages []QueuedMessage // the page's messages; may be empty even if more pages follow
+	Next     string          // QueueQuery.Before for the next page; empty on the last page
+	Skipped  int             // the number of messages that the filters left out, for progress reports
 }
 
 // QueuedMessage is a message in a [Queue].
@@ -82,7 +82,7 @@ type QueuedMessage struct {
 	Message     core.Message // as in [Delivery], with the whole payload and all headers
 	Identity    []byte       // as in [Delivery]
 	State       QueuedState
-	Attempts    uint32    // its deliveries so far
+	Attempts    uint32    // the number of deliveries so far
 	PublishedAt time.Time // zero if unknown
 	Due         time.Time // when its delay or lease ends; zero if it has none
 	// LastError is the latest [Verdict.LastError] of the message, if the transport stores that. It can

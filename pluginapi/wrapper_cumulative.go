@@ -35,7 +35,7 @@ type cumulative struct {
 
 	mu        sync.Mutex
 	scopes    map[string]*ackList
-	unsettled map[any]*ackNode // by handle
+	unsettled map[any]*ackNode // the node of each unsettled delivery, by handle
 }
 
 // ackList holds one scope's deliveries, oldest first, starting at the first unacked
@@ -55,7 +55,7 @@ type ackNode struct {
 	prev, next *ackNode
 }
 
-// ReportProblem lets a transport's tests watch the wrapped subscription without a host.
+// ReportProblem forwards to the source, so that a transport's tests can observe problems without a host.
 func (c *cumulative) ReportProblem(report func(error)) { c.sourceFeatures.reportProblem(report) }
 
 func (c *cumulative) features() features {
@@ -208,7 +208,7 @@ func (c *cumulative) recordAcks(vs []Verdict, out []Result) (forward []Verdict, 
 	return forward, resultIndex
 }
 
-// Release stops cumulative acks before each released delivery, and notifies the source.
+// Release keeps cumulative acks from covering the released deliveries, and notifies the source.
 func (c *cumulative) Release(handles []any) {
 	c.blockAll(handles)
 	if c.sourceFeatures.releaser != nil {

@@ -200,7 +200,7 @@ func TestCumulativeAckFails(t *testing.T) {
 	}
 }
 
-// A voided delivery that will be redelivered blocks the ack position. One that is gone permanently does not.
+// A voided delivery that will be redelivered stops the cumulative ack from advancing. One that is lost does not.
 func TestCumulativeSingleVoids(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		src := newSource(cumulativeCaps())

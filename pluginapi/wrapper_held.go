@@ -87,7 +87,7 @@ type held struct {
 	heldAtShutdown []any // handles of the deliveries whose requeue was still waiting at shutdown
 }
 
-// ReportProblem lets a transport's tests watch the wrapped subscription without a host.
+// ReportProblem forwards to the source, so that a transport's tests can observe problems without a host.
 func (h *held) ReportProblem(report func(error)) { h.sourceFeatures.reportProblem(report) }
 
 // Stats returns the source's statistics. It sets Stall while requeues over the limit fill the window.
@@ -287,8 +287,8 @@ func (h *held) settleNow(ctx context.Context, vs []Verdict) []Result {
 	return h.settleSource(ctx, vs)
 }
 
-// settleSource returns results that stay valid once the caller has released sourceLock. The source
-// may reuse their memory in its next call, which can come from the other goroutine.
+// settleSource calls the source's Settle and copies the results. Once sourceLock is released, another
+// goroutine may call the source, which may then reuse their memory.
 func (h *held) settleSource(ctx context.Context, vs []Verdict) []Result {
 	return slices.Clone(h.source.Settle(ctx, vs))
 }

@@ -55,7 +55,7 @@ func (s *source) Settle(_ context.Context, vs []Verdict) []Result {
 		panic("two calls of Settle at a time")
 	}
 	s.mu2.Unlock()
-	time.Sleep(time.Millisecond) // gives a concurrent call time to overlap; synctest makes this free
+	time.Sleep(time.Millisecond) // lets a concurrent call overlap; under synctest this takes no real time
 	s.mu2.Lock()
 	defer s.mu2.Unlock()
 	s.inUse--
@@ -205,7 +205,7 @@ func TestHeldCloseRequeuesNothing(t *testing.T) {
 	})
 }
 
-// A requeue over Held's limit also waits for its delay, but keeps its place in the window until it is accepted.
+// A requeue over Held's limit still honors its delay. It uses window credit until Held has room to accept it.
 func TestRequeuesOverTheHeldLimitKeepTheirCredit(t *testing.T) {
 	synctest.Test(t, testRequeuesOverTheHeldLimit)
 }

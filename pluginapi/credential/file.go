@@ -58,8 +58,8 @@ func readRegular(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// startsWithDirectory reports whether the first name in path, such as run in /run/secrets/token,
-// is an existing directory. A token or password practically never starts like that.
+// startsWithDirectory reports whether the first element of path, such as "run" in /run/secrets/token,
+// is an existing directory. If so, path is almost certainly not a token or password given by mistake.
 func startsWithDirectory(path string) bool {
 	first, _, _ := strings.Cut(strings.TrimLeft(path, "./"), "/")
 	if first == "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// ackLinger is how long an incomplete batch waits for another ack. Above ten acks a second, batches fill up.
+// ackLinger is how long an incomplete batch waits for another ack. Batches thus fill at over ten acks a second.
 const ackLinger = 100 * time.Millisecond
 
 // BatchAcks makes acks wait until size of them can go to Settle together, without holding up the host.
@@ -26,8 +26,8 @@ func (s *Subscription) BatchAcks(size int) { s.ackBatch = size }
 
 func (s *Subscription) batchesAcks() bool { return s.ackBatch > 1 && s.reader.leased() }
 
-// batchAcks queues vs and sends the complete batches. It does nothing and returns false unless all
-// of vs can wait.
+// batchAcks queues the verdicts and sends any complete batches. If a verdict cannot be delayed, it
+// queues none of them and returns false.
 func (s *stream) batchAcks(ctx context.Context, session *session, vs []pluginapi.Verdict) bool {
 	sub := s.current.Load()
 	if sub == nil || !sub.batchesAcks() || sub.ctx.Err() != nil {
@@ -52,13 +52,13 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 	}
 	acks := buf.takeUnsentLocked()
 	joining := l.unsettled - len(vs)
-	if l.ordersKeys { // with ordersKeys, queued acks still count as unsettled
+	if l.ordersKeys { // on a source that orders keys, l.unsettled includes the queued acks
 		joining -= len(acks)
 	}
 	for _, v := range vs {
 		e := v.Handle.(*entry)
 		v.Handle = e.handle
-		if !e.expired { // e expires if takeUnsentLocked has just dropped an earlier ack of its key
+		if !e.expired { // takeUnsentLocked may have expired e by dropping an earlier ack of its key
 			acks = append(acks, l.deferAck(e, v))
 		}
 	}
@@ -71,10 +71,10 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 	return acks[:n], true
 }
 
-// flushIdleAcks sends each batch that has stopped growing, and the last one when Read's context ends.
+// flushIdleAcks sends an incomplete batch when no more acks arrive, and when Read's context ends.
 func (s *Subscription) flushIdleAcks() {
 	buf := s.reader.buffer
-	// The host extends a lease at half time, so filling a batch may use at most a quarter of the lease.
+	// The host extends a lease when half of it has passed, so a batch may take at most a quarter to fill.
 	linger := min(ackLinger, buf.caps.MaxHold/time.Duration(4*s.ackBatch))
 	idle := time.NewTimer(linger)
 	defer idle.Stop()

@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// runBatched delivers a1 to a5 on a subscription with batches of three, and acks a1.
+// runBatched delivers messages a1 to a5 on a subscription that batches three acks at a time. It then acks a1.
 func runBatched(t *testing.T, test func(*broker)) {
 	batchAcks := func(b *broker) { b.onRead = func(s *driver.Subscription) { s.BatchAcks(3) } }
 	runWith(t, leased, batchAcks, func(_ *testing.T, b *broker) {

@@ -31,7 +31,7 @@ type conn struct {
 
 	retriesReads bool // a copy of Driver.RetriesReads
 
-	reading     context.Context //nolint:containedctx // ends every Read at Close
+	reading     context.Context //nolint:containedctx // canceled by Close, which ends every Read
 	stopReading context.CancelFunc
 	mu          sync.Mutex // keeps a new reader from starting during Close
 	readers     sync.WaitGroup
@@ -117,8 +117,7 @@ func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func
 	c.send(ctx, msgs[first:], first, done)
 }
 
-// send passes messages to the session. offset is the index of the first one in the list
-// that Publish got.
+// send passes messages to the session. offset is the index of msgs[0] in the slice that was passed to Publish.
 func (c *conn) send(ctx context.Context, msgs []pluginapi.Outgoing, offset int, done func(int, pluginapi.Receipt)) {
 	if len(msgs) == 0 {
 		return
@@ -170,12 +169,12 @@ func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) er
 	return ask(ctx, c.link, "look for sources", func(ctx context.Context, f pluginapi.SourceFinder) error { return f.FindSource(ctx, source) })
 }
 
-// ask calls f with the current session, if that implements Optional. It never fails the session,
-// because a check or an operator's request must not disturb the service.
+// ask calls f with the current session, if the session implements the interface Optional. An error never
+// causes a reconnect, because a check or an operator's request must not disturb the service.
 func ask[Optional any](ctx context.Context, l *link, what string, f func(context.Context, Optional) error) error {
 	s, err := l.acquire()
 	if err != nil {
-		return toFault(errors.New(err.Error())) // hide the code: NotFound from Dial does not refer to this request
+		return toFault(errors.New(err.Error())) // drop the fault code, or NotFound from Dial would look like this request's answer
 	}
 	defer s.release()
 	optional, ok := s.Session.(Optional)

@@ -37,7 +37,7 @@ func TestDemandBeginsWithRoomAndEndsOnlyWithAPause(t *testing.T) {
 
 func TestPauseInterruptsAFetch(t *testing.T) {
 	runWith(t, plainQueue, recordDemand, func(_ *testing.T, b *broker) {
-		b.wantReceive(wide) // leaves a fetch waiting
+		b.wantReceive(wide) // starts a fetch, which stays blocked
 		b.setPaused(true)
 		b.wantCalls("wanted true", "wanted false")
 	})

@@ -36,11 +36,11 @@ type Driver[S any] struct {
 	ChangesQueues bool // set it if the Session also implements pluginapi.QueueChanger
 
 	// These optional fields are explained in [pluginapi.Spec].
-	OriginFormat      string             // lets stored dead letters show where their message was
-	Env               []string           // environment variables to ask the user for
-	CloudEventsPrefix *string            // starts the header names of a binary CloudEvent
-	Tools             *pluginapi.Tools   // how the command line uses an endpoint
-	Typical           *core.Capabilities // the subscription that package hosttest imitates
+	OriginFormat      string             // the format of a message's position in a stored dead letter
+	Env               []string           // environment variables that the plugin would like to inherit
+	CloudEventsPrefix *string            // the prefix of a binary CloudEvent's header names
+	Tools             *pluginapi.Tools   // how CLI commands may use an endpoint
+	Typical           *core.Capabilities // the capabilities that package hosttest imitates
 
 	// RetriesReads makes every fault from Read temporary once the subscription has opened. The
 	// subscription then waits for a deleted topic or queue to return, instead of ending the service.

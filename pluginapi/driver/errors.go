@@ -47,7 +47,7 @@ func toFault(err error) *core.Fault {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
 		c := *f
 		if len(c.Diagnostics) == 0 {
-			c.Message = err.Error() // keeps the text that wraps the fault
+			c.Message = err.Error() // include the text of errors that wrap the fault
 		}
 		return &c
 	}

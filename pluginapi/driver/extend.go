@@ -17,13 +17,13 @@ import (
 const extensionsPerLease = 10
 
 // extendBuffered extends the leases of deliveries that are waiting for room at the host, until ctx ends.
-// Otherwise a pause would cost each message an attempt, possibly its last. If the source supports refunds,
-// it refunds the deliveries instead, well before the host returns earlier messages with the same keys.
+// Otherwise a pause would cost each message an attempt, possibly its last. If the source supports refunds
+// (requeues that cost no attempt), it refunds them instead, well before the host requeues earlier messages.
 func (r *reader) extendBuffered(ctx context.Context) {
 	buf, s := r.buffer, &stream{reader: r}
 	interval := max(buf.caps.MaxHold/extensionsPerLease, time.Millisecond)
 	for backoff.Sleep(ctx, interval) {
-		// Lock first, so that no extension follows the host's verdict for the same delivery.
+		// Lock before reading the buffer, so that no extension is sent after the host's verdict for that delivery.
 		buf.settling.Lock()
 		switch {
 		case buf.caps.Refunds:
@@ -36,7 +36,7 @@ func (r *reader) extendBuffered(ctx context.Context) {
 	}
 }
 
-// extensions returns a verdict that extends the lease for each buffered delivery.
+// extensions returns an extend verdict for each buffered delivery.
 func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdict {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
@@ -47,8 +47,8 @@ func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdic
 	return verdicts
 }
 
-// beginRefunds empties the buffer if its oldest delivery has waited for age, and returns an uncounted requeue
-// for each delivery. Nothing is fetched until endRefunds, because later messages would overtake them.
+// beginRefunds empties the buffer if its oldest delivery is older than age, and returns a refund (a requeue
+// that costs no attempt) for each delivery. Fetching stops until endRefunds, so that no message overtakes them.
 func (buf *receiveBuffer) beginRefunds(age time.Duration) (verdicts []pluginapi.Verdict) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()

@@ -38,7 +38,7 @@ var (
 	errWrongType = errors.New("wrong type") // the fake's Read returns this error as a fault
 )
 
-// broker is a scripted Session that records its calls. The test plays the SDK.
+// broker is a scripted Session that records its calls. The test calls the driver as the SDK would.
 type broker struct {
 	t       *testing.T
 	conn    pluginapi.Conn
@@ -49,15 +49,15 @@ type broker struct {
 	// Set these before the call that they affect, while the other goroutines are idle.
 	dialErr, readErr, pingErr, settleErr error
 	settleGate                           chan struct{} // Settle waits until it is closed
-	maxHold                              time.Duration // if set, Read narrows the lease to it
+	maxHold                              time.Duration // if set, Read shortens the lease to this duration
 	onCancel                             fetch         // runs when a fetch is canceled
 
-	// Set these with runWith.
-	confirm       func(context.Context) (time.Duration, error) // for OnConfirm
+	// Set these fields in the setup function of runWith.
+	confirm       func(context.Context) (time.Duration, error) // the callback that Read passes to OnConfirm
 	recordsDemand bool
 	retriesReads  bool
 	keepOrder     bool
-	onRead        func(*driver.Subscription) // runs before Poll
+	onRead        func(*driver.Subscription) // Read calls this hook before it calls Poll
 
 	mu       sync.Mutex
 	calls    []string
@@ -69,7 +69,7 @@ type broker struct {
 	log      logtest.Log
 }
 
-// fetch scripts one call of the function that Read passes to Poll.
+// fetch is the behavior of one fetch, that is, one call of the callback that Read passes to Poll.
 type fetch func(*driver.Subscription) error
 
 // run calls test in a synctest bubble, with a connected endpoint and one open subscription.
@@ -77,7 +77,7 @@ func run(t *testing.T, caps core.Capabilities, test func(*testing.T, *broker)) {
 	runConfirming(t, caps, nil, test)
 }
 
-// runConfirming is like run, and passes confirm to OnConfirm.
+// runConfirming is like the function run, but also registers confirm with OnConfirm.
 func runConfirming(t *testing.T, caps core.Capabilities, confirm func(context.Context) (time.Duration, error), test func(*testing.T, *broker)) {
 	runWith(t, caps, func(b *broker) { b.confirm = confirm }, test)
 }
@@ -279,7 +279,7 @@ func (b *broker) wantCalls(want ...string) {
 	}
 }
 
-// wantLink checks why the link is down. "" means up.
+// wantLink checks the reason reported for the link being down. An empty reason means that the link must be up.
 func (b *broker) wantLink(reason string) {
 	b.t.Helper()
 	synctest.Wait()
@@ -290,7 +290,7 @@ func (b *broker) wantLink(reason string) {
 	}
 }
 
-// wantProblem checks why the subscription is down. nil means up.
+// wantProblem checks the error that the subscription last reported. nil means that it must be healthy.
 func (b *broker) wantProblem(want error) {
 	b.t.Helper()
 	synctest.Wait()
@@ -340,7 +340,7 @@ func wantReceipts(t *testing.T, receipts func() []string, want ...string) {
 	}
 }
 
-// forget removes the given calls from the record, because their order varies.
+// forget removes the given calls from b.calls. Use it for calls whose order varies between runs.
 func (b *broker) forget(calls ...string) {
 	synctest.Wait()
 	b.mu.Lock()

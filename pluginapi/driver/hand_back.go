@@ -22,8 +22,8 @@ func (s *Subscription) OnHandBack(handBack func(ctx context.Context, handles []a
 
 var _ pluginapi.Finisher = leasedStream{}
 
-// Finish sends the unsent acks, and then hands back the other deliveries. Deliveries in held are waiting
-// for a retry, so they are left to their leases, which act as the retry delay.
+// Finish sends the unsent acks, and then hands the other deliveries back to the broker. It skips the handles
+// in the argument held: those await a retry, so their leases serve as the retry delay.
 func (s leasedStream) Finish(ctx context.Context, held []any) {
 	session, err := s.link.acquire()
 	if err != nil {
@@ -49,8 +49,8 @@ func (s leasedStream) Finish(ctx context.Context, held []any) {
 	}
 }
 
-// takeUnsettled forgets all deliveries. For each one that is not in held, it returns the driver's
-// handle or a refund.
+// takeUnsettled stops tracking all deliveries. For each one, it returns either the driver's handle or a
+// refund verdict. It skips the deliveries in the argument held.
 func (buf *receiveBuffer) takeUnsettled(held []any) (handles []any, refunds []pluginapi.Verdict) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 type health struct {
 	mu      sync.Mutex
 	problem error       // nil while healthy
-	report  func(error) // never blocks
+	report  func(error) // is called with each change; must not block
 }
 
-// reportTo reports the current problem and every later change.
+// reportTo passes the current problem, and every later change, to the callback.
 func (h *health) reportTo(report func(error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

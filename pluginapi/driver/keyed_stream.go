@@ -10,20 +10,20 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transitShare is a safety margin: up to a tenth of a lease may have passed at the broker before Put.
+// transitShare sets a safety margin: up to 1/transitShare of a lease may have passed at the broker before Put.
 const transitShare = 10
 
-// cancelTime lets the host cancel the handler of a void delivery before another replica gets its key.
+// cancelTime is how long the host gets to cancel a void delivery's handler before another replica gets the key.
 const cancelTime = time.Second
 
 var errLeaseEnding = &core.Fault{Code: core.FaultUnavailable, Message: "a lease was not extended in time", Transient: true}
 
 // keyedStream keeps key order on a broker that locks a key for as long as its messages are leased.
-// The leases confirm ownership. A host that was frozen therefore starts no prefetched message
-// before it has learned which leases have expired.
+// A valid lease proves ownership of the key. A host that was frozen therefore learns which leases have
+// expired before it starts any prefetched message.
 type keyedStream struct{ leasedStream }
 
-// ConfirmOwnership returns the time until the first lease can end. It needs no round trip.
+// ConfirmOwnership returns the time until the earliest lease can expire. It does not contact the broker.
 func (s keyedStream) ConfirmOwnership(context.Context) (time.Duration, error) {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
@@ -77,7 +77,8 @@ func (l *ledger) expireFollowers(e *entry) {
 	}
 }
 
-// refundOrphan requeues a void delivery uncounted, so that its lease does not block its key. buf.mu is held.
+// refundOrphan requeues a void delivery without costing an attempt, so that its lease does not block its key.
+// buf.mu is held.
 func (buf *receiveBuffer) refundOrphan(e *entry) {
 	if buf.caps.Refunds && buf.caps.Requeue == core.RequeueDelayed {
 		v := refund(e.handle)
@@ -94,8 +95,8 @@ func (l *ledger) stillOwns(e *entry) bool {
 	return e.lease != nil
 }
 
-// withholdAcks removes the acks from s.verdicts that could break key order. An ack whose lease may have ended
-// is stale. An ack whose key has an earlier unsent ack is queued after that one. vs is the SDK's list.
+// withholdAcks removes acks that could break key order from s.verdicts. It marks an ack as stale if its lease
+// may have ended, and queues it if its key has an earlier unsent ack. vs holds the SDK's original verdicts.
 func (s *stream) withholdAcks(vs []pluginapi.Verdict) {
 	buf := s.buffer
 	buf.mu.Lock()

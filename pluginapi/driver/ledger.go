@@ -16,49 +16,49 @@ import (
 // it.
 type ledger struct {
 	cumulative bool
-	ordered    bool          // the subscription restores order; see Subscription.OnUnacked
+	ordered    bool          // the subscription sorts redeliveries; see Subscription.OnUnacked
 	ordersKeys bool          // the source locks a key while its messages are leased
 	locksKeys  bool          // the host relies on the source's key locks; see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
-	onExpiry   func(*lease)  // runs on a timer's goroutine
+	onExpiry   func(*lease)  // called on a timer's goroutine when a lease expires
 	onOrphan   func(*entry)  // called for a void delivery that is still leased at the broker
 
 	scopes     map[string]*scope   // scopes that have unsettled deliveries, by name
 	unsettled  int                 // deliveries that are not yet settled at the broker
 	leases     map[*lease]struct{} // leases that have not ended
-	identities map[string]*entry   // unsettled deliveries on a lease, by Delivery.Identity
-	newest     map[string]*entry   // with ordersKeys, the last unsettled delivery of each key
-	revokes    int                 // counts the calls of revoke and revokeAll
-	added      uint64              // counts the deliveries
+	identities map[string]*entry   // unsettled leased deliveries, by Delivery.Identity
+	newest     map[string]*entry   // the last unsettled delivery of each key; used only if ordersKeys is set
+	revokes    int                 // number of calls to revoke and revokeAll
+	added      uint64              // number of deliveries added so far
 	acks       lostAcks
 	voids      []pluginapi.Void
-	expired    []any // expired entries; they share one Void, because the SDK scans its window for each Void
+	expired    []any // expired entries, reported in one Void because each Void makes the SDK scan its window
 }
 
 // scope tracks the deliveries of one partition. If the partition is revoked and
 // assigned again, it gets a new scope.
 type scope struct {
 	name     string
-	total    int // how many deliveries it has had
-	finished int // how many of them are settled or void
+	total    int // number of deliveries in this scope so far
+	finished int // number of those that are settled or void
 	revoked  bool
 }
 
-// entry is the record of one delivery. The SDK gets it as the handle, in place of the
-// driver's own.
+// entry is the record of one delivery. The SDK gets the entry as the delivery's handle, in place of the
+// handle that was passed to Put.
 type entry struct {
 	handle        any
 	scope         *scope
-	number        int // position in the scope, from 1; set to 0 by finish
+	number        int // position in the scope, from 1; 0 once the entry is finished
 	lease         *lease
 	identity      string
-	key           string // set only with ordersKeys
+	key           string // the partition key; set only if the source orders keys
 	nextOfKey     *entry
 	serial        uint64 // position among all deliveries
-	taken         bool   // Receive has returned it
+	taken         bool   // Receive has returned the delivery
 	released      bool   // the host released it without a verdict; it can be handed back while leased
-	acking        bool   // with ordersKeys: its ack is waiting to be sent, so it stays on its lease
-	rewound       bool   // it must run again, because an earlier message's lease expired
+	acking        bool   // its ack is queued, so its lease is still tracked; only if the source orders keys
+	rewound       bool   // the message must run again, because an earlier message's lease expired
 	expired       bool
 	revokesBefore int // the value of ledger.revokes when the entry expired
 }
@@ -67,8 +67,8 @@ type entry struct {
 // delivery gets its own.
 type lease struct {
 	timer     *time.Timer
-	sureUntil time.Time // the earliest time that the broker can end the lease, which may be before timer fires
-	entries   []*entry  // includes entries that were settled or extended since
+	sureUntil time.Time // the lease is certainly valid at the broker until this time; the timer may fire later
+	entries   []*entry  // the lease's deliveries, including those since settled or extended
 	unsettled int
 }
 
@@ -94,7 +94,7 @@ func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
 }
 
 func (l *ledger) revoked(e *entry) bool {
-	if e.expired { // a revoke can miss an expired entry's scope, so any revoke since the expiry counts
+	if e.expired { // an expired entry's scope may be forgotten already, so assume that any later revoke affected it
 		return e.revokesBefore != l.revokes
 	}
 	return e.scope.revoked
@@ -127,7 +127,7 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))
 	}
-	if l.ordersKeys { // after identify, so that a redelivery is not linked to the delivery that it replaces
+	if l.ordersKeys { // call identify first, so that a redelivery is not linked to the delivery that it replaces
 		l.linkKeys(deliveries)
 	}
 }
@@ -148,7 +148,7 @@ func (l *ledger) identify(e *entry, identity string) {
 func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sentAt time.Time) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
 	if l.ordered && done && isFinal(v.Kind) && !l.revoked(e) {
-		l.acks.remember(e.identity, *v) // a dead connection or a failover can lose an ack without an error
+		l.acks.remember(e.identity, *v) // remember even a successful ack: a dead connection or failover can lose it silently
 	}
 	switch {
 	case e.scope.revoked, e.acking:
@@ -162,7 +162,7 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sen
 			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack removed the message, so it will not be redelivered
 		}
 	case v.Kind == core.VerdictExtend && l.locksKeys && e.lease != nil && (!done || time.Now().After(e.lease.sureUntil)):
-		l.expireEntry(e) // another consumer may have had its key meanwhile
+		l.expireEntry(e) // the lease may have lapsed, so another consumer may have owned the key
 	case v.Kind == core.VerdictExtend && status != pluginapi.ResultStale:
 		if done && e.lease != nil {
 			l.leave(e)
@@ -298,7 +298,7 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	e.expired, e.revokesBefore = true, l.revokes
-	if !e.acking { // the host has already settled an entry whose ack is waiting, so it needs no void
+	if !e.acking { // if the ack is queued, the host has already settled the delivery and needs no void
 		l.expired = append(l.expired, e)
 	}
 	l.expireFollowers(e)

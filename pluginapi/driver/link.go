@@ -16,14 +16,14 @@ import (
 const (
 	pingInterval = time.Second
 	pingTimeout  = 10 * time.Second
-	// reconnectGrace is how long into an outage publishes and verdicts wait for a new
-	// session. A quick reconnect then makes none of them fail.
+	// reconnectGrace is how long after a failure publishes and verdicts wait for a new
+	// session, so that they do not fail if the reconnect is quick.
 	reconnectGrace = 2 * time.Second
-	// callTimeout limits Settle, and limits Close and Dial during a reconnect.
+	// callTimeout is the timeout for Settle, and for Close and Dial during a reconnect.
 	callTimeout = 30 * time.Second
 )
 
-// retryDelays spaces out calls of Dial, and of Read after a failure.
+// retryDelays is the backoff between attempts to Dial, and before restarting a failed Read.
 var retryDelays = backoff.Sequence{First: 50 * time.Millisecond, Limit: 2 * time.Second, Jitter: 0.5, Stable: 10 * time.Second}
 
 var errClosed = &core.Fault{Code: core.FaultClosed, Message: "the endpoint is closed"}
@@ -38,9 +38,9 @@ type link struct {
 	stopped chan struct{}
 
 	mu       sync.Mutex
-	session  *session      // nil while disconnected
+	session  *session      // the current session; nil while disconnected
 	latest   *session      // the current session, or the one that failed last
-	outage   *core.Fault   // why session is nil
+	outage   *core.Fault   // the cause of the outage while disconnected
 	failedAt time.Time     // when the last session failed
 	changed  chan struct{} // closed and replaced when session changes
 }
@@ -132,7 +132,7 @@ func (l *link) redial(ctx context.Context, delays *backoff.Sequence) *session {
 	return nil
 }
 
-// set makes s the current session. If s is nil, cause says why.
+// set makes s the current session. A nil s means an outage with the given cause.
 func (l *link) set(s *session, cause error) {
 	l.mu.Lock()
 	if l.session != nil {
@@ -171,7 +171,7 @@ func (l *link) acquire() (*session, error) {
 	}
 }
 
-// acquireSoon is like acquire, but waits for a reconnect that has just begun.
+// acquireSoon is like acquire, but waits for a new session during the first reconnectGrace of an outage.
 func (l *link) acquireSoon(ctx context.Context) (*session, error) {
 	if s, err := l.acquire(); err == nil {
 		return s, nil

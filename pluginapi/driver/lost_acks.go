@@ -16,8 +16,8 @@ import (
 
 const (
 	resendInterval = time.Second
-	// maxResends limits how often a failing ack is resent. Time without a session does not count. With
-	// OrdersKeys, the lease is the limit instead.
+	// maxResends limits how often a failing ack is resent while connected. With OrdersKeys, an ack is
+	// instead resent until its lease ends.
 	maxResends = 10
 	// minRemembered is the minimum number of recent acks to remember. It covers several prefetch windows.
 	minRemembered = 1 << 14
@@ -32,21 +32,21 @@ const (
 //
 // Refunds are resent too, because a lost refund costs its message an attempt and its place in the order.
 //
-// The mutex of the receiveBuffer guards it.
+// The receiveBuffer's mutex guards all fields.
 type lostAcks struct {
-	unsent []unsentAck // oldest first; bounded because nothing is fetched without a session
+	unsent []unsentAck // acks to send, oldest first; cannot grow during an outage, because nothing is fetched
 	// recent and older hold the acks that may not have arrived, by Delivery.Identity.
 	recent, older map[string]pluginapi.Verdict
 	forgetful     bool // do not remember acks; see NeverAckUnseen
 }
 
 type unsentAck struct {
-	verdict pluginapi.Verdict // with the driver's handle
-	entry   *entry            // set only while entry.acking is true
-	failed  bool              // an earlier try failed, but may have reached the broker
+	verdict pluginapi.Verdict // the verdict to send, with the handle that was passed to Put
+	entry   *entry            // the delivery's entry; nil unless entry.acking is true
+	failed  bool              // an earlier send returned an error, but may have reached the broker
 	resends int
-	counted time.Time // when resends was last incremented
-	revokes int       // ledger.revokes when queued; after a later revoke, the handle may be another message's
+	counted time.Time // when the resends counter was last incremented
+	revokes int       // value of ledger.revokes when queued; a later revoke invalidates the handle
 }
 
 // NeverAckUnseen passes every redelivery to the host. By default, the driver acks a redelivery itself if the
@@ -74,7 +74,7 @@ func (a *lostAcks) remember(identity string, v pluginapi.Verdict) {
 	a.recent[identity] = v
 }
 
-// recall returns the ack that an earlier delivery of d's message got.
+// recall returns the remembered ack of an earlier delivery of the same message, if there is one.
 func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) {
 	if d.Attempt == 1 { // a first delivery with a known identity means the source was rewound or recreated
 		delete(a.recent, string(d.Identity))
@@ -93,7 +93,7 @@ func (a *lostAcks) hasUnsent(key string) bool {
 	return key != "" && slices.ContainsFunc(a.unsent, func(u unsentAck) bool { return u.entry != nil && u.entry.key == key })
 }
 
-// deferAck records that the driver will send e's ack later, and returns the item to queue. v has the driver's handle.
+// deferAck records that e's ack will be sent later, and returns the item to queue. v must hold e.handle.
 func (l *ledger) deferAck(e *entry, v pluginapi.Verdict) unsentAck {
 	a := unsentAck{verdict: v, revokes: l.revokes}
 	if v.Refund {
@@ -106,7 +106,7 @@ func (l *ledger) deferAck(e *entry, v pluginapi.Verdict) unsentAck {
 	return a
 }
 
-// ackLater queues the ack of e, which failed with cause. v has the driver's handle.
+// ackLater queues e's ack to be resent after it has failed. v must hold e.handle.
 func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
 	buf.mu.Lock()
 	first := len(buf.ledger.acks.unsent) == 0
@@ -182,19 +182,19 @@ func (buf *receiveBuffer) sendAcks(ctx context.Context, session *session, acks [
 	}
 }
 
-// recordResends applies the results of sendAcks, and returns the errors of the acks that it gives up.
+// recordResends applies the results of sendAcks, and returns the errors of the acks that will not be resent.
 func (buf *receiveBuffer) recordResends(acks []unsentAck, errs []error) (abandoned []error) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	l := &buf.ledger
 	var left []unsentAck
 	for i, a := range acks {
-		if time.Since(a.counted) >= resendInterval { // every Settle also resends, so count one resend per interval
+		if time.Since(a.counted) >= resendInterval { // every Settle call resends too, so count at most one resend per interval
 			a.resends++
 			a.counted = time.Now()
 		}
-		// No other consumer can settle the message during its lease, so a stale resend means that an earlier
-		// try arrived. A stale refund needs no resend either, because the broker already has the message back.
+		// No other consumer can settle a leased message, so ErrStale on a resend means that an earlier send
+		// arrived. ErrStale on a refund also counts as success, because the broker already has the message back.
 		arrived := errs[i] == nil || (a.verdict.Refund || a.entry != nil && a.failed) && errors.Is(errs[i], ErrStale)
 		switch {
 		case arrived && a.entry != nil:

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxGapWait and maxHeldBack limit the wait for missing messages, because it blocks all keys.
+	// maxGapWait and maxHeldBack limit the wait for missing messages, by time and by number of buffered
+	// messages. The wait blocks all keys.
 	maxGapWait  = time.Minute
 	maxHeldBack = 1 << 14
 	// probeInterval is the time between fetches while no missing message arrives. Each such fetch may
@@ -23,7 +24,7 @@ const (
 	probeInterval = 500 * time.Millisecond
 	// lastProbes is the number of extra fetches after the wait has ended, in case the broker's timer is late.
 	lastProbes = 4
-	// sharedFor is how long a source counts as shared after another consumer got one of its messages.
+	// sharedFor is how long ordering stays off after another consumer has received one of the source's messages.
 	sharedFor = time.Minute
 )
 
@@ -63,16 +64,16 @@ func (s *Subscription) restoresOrder() bool {
 	return s.KeepOrder && s.countUnacked != nil && s.Capabilities.Unsettled == core.UnsettledOnTimeout && s.Capabilities.Extend
 }
 
-// gap is a search for missing messages. While it lasts, the host gets no deliveries. The mutex of
-// the receiveBuffer guards it.
+// gap is the state of a search for unacked messages that the broker has yet to redeliver. The host gets
+// no deliveries during the search. The receiveBuffer's mutex guards all fields.
 type gap struct {
-	suspected   int       // counts the calls of suspectGap
-	due         time.Time // when the missing messages must be ready for redelivery
+	suspected   int       // number of calls to suspectGap
+	due         time.Time // the time by which the missing messages' leases have expired
 	missing     int       // the number of missing messages at the latest count
-	redelivered int       // redeliveries since that count
-	streak      int       // redeliveries since the last new message
-	probes      int       // fetches that brought no missing message
-	lateProbes  int       // how many of those came after due
+	redelivered int       // number of redeliveries since missing was last updated
+	streak      int       // number of redeliveries since the last new message
+	probes      int       // number of fetches that returned no missing message
+	lateProbes  int       // number of such fetches after the due time
 }
 
 // note records deliveries that arrive during the search.
@@ -105,8 +106,8 @@ func (buf *receiveBuffer) suspectGap() {
 	buf.gap.lateProbes = 0
 }
 
-// rewindIfExpired keeps later messages from overtaking a message whose lease has just expired. before is
-// the length of ledger.expired before the expiry. buf.mu is held.
+// rewindIfExpired keeps later messages from overtaking a message whose lease has just expired. The entries
+// that have just expired are ledger.expired[before:]. buf.mu is held.
 func (buf *receiveBuffer) rewindIfExpired(before int) {
 	l := &buf.ledger
 	if !l.ordered || len(l.expired) == before || buf.shared() {
@@ -150,7 +151,7 @@ func (s *Subscription) searchGap(g *gap, fetch fetchFunc) error {
 }
 
 // measureGap counts the missing messages, and returns how many to fetch, or 0 if the search has ended.
-// fruitless means that the previous fetch returned no missing message.
+// The result fruitless is true if the previous fetch returned no missing message.
 func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) {
 	buf := s.reader.buffer
 	buf.settling.Lock() // a concurrent ack would make the broker's count and the ledger's disagree
@@ -187,14 +188,14 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 		if fruitless && g.probes == lastProbes {
 			buf.log.Warn("new messages wait until the broker redelivers earlier ones, to keep key order", "missing", g.missing, "until", g.due)
 		}
-		// Ask for more only while redeliveries arrive, so that few new messages come with them.
+		// Enlarge the fetch only while redeliveries keep arriving, so that it returns few new messages.
 		return max(min(g.streak, g.missing), 1), fruitless, nil
 	}
 	buf.closeGap()
 	return 0, false, nil
 }
 
-// advance records the number of missing messages, and reports whether none has arrived since the last call.
+// advance records the number of missing messages. It returns true if none of them arrived since the last call.
 func (g *gap) advance(missing int) (fruitless bool) {
 	fruitless = g.missing > 0 && missing >= g.missing && g.redelivered == 0
 	g.missing, g.redelivered = missing, 0
@@ -213,7 +214,7 @@ func (buf *receiveBuffer) currentGap() *gap {
 	return buf.gap
 }
 
-// closeGap lets the host have the buffered deliveries, in the source's order. buf.mu is held.
+// closeGap ends the search, and sorts the buffered deliveries into source order for the host. buf.mu is held.
 func (buf *receiveBuffer) closeGap() {
 	slices.SortStableFunc(buf.next.Deliveries, func(a, b pluginapi.Delivery) int { return bytes.Compare(a.Identity, b.Identity) })
 	buf.gap, buf.demand = nil, pluginapi.Room{}

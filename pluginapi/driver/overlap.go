@@ -38,7 +38,7 @@ func (s *Subscription) overlapped(fetch fetchFunc) fetchFunc {
 		err := s.fetchTogether(ctx, room, fetch)
 		found := s.reader.buffer.foundCount()
 		wanted := 2 * found / s.fetchLimit
-		if found >= room.Messages { // the host's room was the limit, not the backlog
+		if found >= room.Messages { // the fetches filled all of the room, so the backlog may hold more: keep the width
 			wanted = max(wanted, width)
 		}
 		width = min(max(wanted, 1), most)

@@ -16,10 +16,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// distantQueue has an endless backlog, and returns ten messages for a request that takes 30 ms.
+// distantQueue simulates a remote queue with an endless backlog. Each fetch takes 30 ms and returns up to ten messages.
 type distantQueue struct {
 	session
-	limit int // for OverlapFetches
+	limit int // the argument to OverlapFetches
 }
 
 func (q *distantQueue) Read(_ context.Context, sub *driver.Subscription) error {

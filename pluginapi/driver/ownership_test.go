@@ -14,11 +14,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// plainQueue has no requeue, so the driver does not wrap its subscription and hide the optional interfaces.
+// plainQueue has no requeue. With one, the driver would wrap the subscription and hide its optional interfaces.
 var plainQueue = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}
 
-// beginHandover starts a handover of scope a. The test plays the host, and ends the handover by sending on
-// the host channel. wait returns the result of HandOver.
+// beginHandover starts a handover of scope "a". The test acts as the host, and ends the handover by sending
+// on the returned channel. The returned function waits for the result of HandOver.
 func (b *broker) beginHandover() (host chan<- error, wait func() error) {
 	finished, result := make(chan error), make(chan error, 1)
 	b.sub.(pluginapi.HandoverRequester).SetHandoverFunc(func(ctx context.Context, scopes []string) error {
@@ -61,7 +61,7 @@ func TestHandOverWithholdsBufferedAndLateMessages(t *testing.T) {
 		b.wantReceive(pluginapi.Room{Messages: 1, Bytes: 100}, "a1")
 		host, wait := b.beginHandover()
 		b.wantReceive(wide, "b1")
-		b.fetches <- put("a3") // a fetch that began before the handover
+		b.fetches <- put("a3") // simulates a fetch that began before the handover
 		b.fetches <- put("a4", "b2")
 		b.wantReceive(wide, "b2")
 		host <- nil
@@ -124,7 +124,7 @@ func TestOwnershipIsUnconfirmedWhileReadRestarts(t *testing.T) {
 		b.set(&b.dialErr, errBroken)
 		reading := b.reading
 		time.AfterFunc(time.Millisecond, func() { reading.Fail(errBroken) })
-		b.wantOwnership(0) // the result is 0, because Read fails during the call
+		b.wantOwnership(0) // ownership is confirmed for 0 s, because Read fails during the call
 		b.wantOwnership(0)
 		b.set(&b.dialErr, nil)
 		time.Sleep(time.Minute)

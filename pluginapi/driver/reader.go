@@ -21,25 +21,25 @@ type reader struct {
 	registration pluginapi.Registration
 	inspected    core.Capabilities
 	retries      bool        // a copy of Driver.RetriesReads
-	hostSilent   func() bool // see pluginapi.HostSilent
+	hostSilent   func() bool // reports whether the host's heartbeats have stopped
 
 	ctx     context.Context //nolint:containedctx // ends when the subscription closes
 	stop    context.CancelFunc
 	stopped chan struct{}
-	opened  chan error // gets nil at the first Poll, or else the error of the first Read
+	opened  chan error // receives nil when Poll first starts, or the first Read's error if it fails sooner
 
 	stopping   context.Context //nolint:containedctx // ends after the last Receive
 	stopIntake context.CancelFunc
 
-	buffer   *receiveBuffer               // set by the first Poll
+	buffer   *receiveBuffer               // the deliveries waiting for the host; created by the first Poll
 	confirms bool                         // the first Read called OnConfirm
 	openedAt time.Time                    // when the first Poll began
 	current  atomic.Pointer[Subscription] // the Subscription whose Poll is running, or nil
 	health   health
 
 	mu      sync.Mutex // guards the fields below and the first write of buffer
-	failure error      // why the last Read ended, until the next one has recovered
-	problem error      // from the running Read's SetProblem
+	failure error      // the error that ended the last Read; cleared when the next Read recovers
+	problem error      // the error that the running Read passed to SetProblem
 }
 
 func newReader(ctx context.Context, l *link, reg pluginapi.Registration, caps core.Capabilities) *reader {
@@ -78,7 +78,7 @@ func (r *reader) run() {
 	}
 }
 
-// read calls Read once and releases s. It never returns nil.
+// read calls Session.Read once, and then releases the session. It always returns an error.
 func (r *reader) read(s *session) error {
 	defer s.release()
 	sub := &Subscription{Registration: r.registration, Capabilities: r.inspected, Opened: r.openedAt, reader: r, session: s}
@@ -99,7 +99,8 @@ func (r *reader) read(s *session) error {
 
 var errFetchFailed = errors.New("fetch failed")
 
-// errNarrowed is transient, so that the host opens the subscription again and checks its policy.
+// errNarrowed ends a subscription whose capabilities have shrunk. It is transient, so that the host reopens
+// the subscription and rechecks its retry policy.
 var errNarrowed = &core.Fault{Code: core.FaultConflict, Message: "the broker now guarantees less than at startup", Transient: true}
 
 var errReadReturned = &core.Fault{Code: core.FaultInternal, Message: "Read returned without an error: return the result of Subscription.Poll"}
@@ -117,8 +118,8 @@ func (r *reader) temporary(err error) bool {
 // leased reports whether deliveries stay valid without their consumer, until a timeout.
 func (r *reader) leased() bool { return r.buffer.caps.Unsettled == core.UnsettledOnTimeout }
 
-// attach records that Poll has started on sub. The caller calls detach after the last
-// fetch has returned.
+// attach records that Poll has started on sub. The caller must call the returned function after
+// the last fetch has returned.
 func (r *reader) attach(sub *Subscription) (detach func()) {
 	r.mu.Lock()
 	first := r.buffer == nil
@@ -140,13 +141,13 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 			r.buffer.revokeAll(r.buffer.caps.Unsettled != core.UnsettledLost)
 		}
 	}
-	// The host learns of a failure at once, even if fetch is slow to return.
+	// Void the deliveries as soon as Read fails, even if fetch is slow to return.
 	voided := make(chan struct{})
 	context.AfterFunc(sub.ctx, func() { void(); close(voided) })
 	return func() {
 		sub.cancel(errFetchFailed)
 		<-voided
-		void() // again, for messages that the last fetch added after the failure
+		void() // void again, to cover messages that the last fetch added after the failure
 		r.current.Store(nil)
 	}
 }
@@ -161,7 +162,7 @@ func (r *reader) readFailed(fault error) {
 	r.health.set(r.failure)
 }
 
-// recovered clears the failure of the previous Read, unless the Read of sub has failed too.
+// recovered clears the previous Read's failure, unless the current Read (sub) has failed too.
 func (r *reader) recovered(sub *Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -171,7 +172,7 @@ func (r *reader) recovered(sub *Subscription) {
 	}
 }
 
-// setProblem records a problem that the Read of sub reports, unless that Read has ended.
+// setProblem records a problem that sub reports, unless its Read has ended.
 func (r *reader) setProblem(sub *Subscription, problem error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,16 +27,16 @@ const (
 type receiveBuffer struct {
 	caps           core.Capabilities
 	log            *slog.Logger
-	maxUncommitted int // 0 without cumulative acks
+	maxUncommitted int // reading pauses at this many uncommitted messages; 0 without cumulative acks
 
 	toReceive chan struct{}
 	toPoll    chan struct{}
 	toResend  chan struct{}
 	toFlush   chan struct{} // signaled when an ack starts to wait for its batch
 
-	// settling is held during Session.Settle, so that a revoke can wait for it. Lock it before mu.
+	// settling is locked during Session.Settle, so that a revoke can wait for that call. Lock it before mu.
 	settling callLock
-	// extensionWarnedAt is when a failed extension was last logged. settling guards it.
+	// extensionWarnedAt is when a failed extension was last logged. The lock above guards it.
 	extensionWarnedAt time.Time
 
 	mu     sync.Mutex
@@ -45,17 +45,17 @@ type receiveBuffer struct {
 	memory []pluginapi.Delivery // the backing array of next.Deliveries, reused when that becomes empty
 	taken  []pluginapi.Delivery // the batch that Receive returned last
 	err    error                // the error that ends the subscription once the buffer is empty
-	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
-	paused bool                 // reading is paused at maxUncommitted, and that was logged
+	demand pluginapi.Room       // the room passed to the waiting Receive call; zero if no call is waiting
+	paused bool                 // reading is paused at maxUncommitted, and the pause was logged
 
 	hostPaused bool
-	refunding  bool      // see beginRefunds
-	filledAt   time.Time // when next.Deliveries last stopped being empty
+	refunding  bool      // buffered deliveries are being refunded, so nothing may be fetched
+	filledAt   time.Time // when a delivery was last added to the empty buffer
 
-	gap         *gap      // nil unless earlier messages may be missing
-	sharedUntil time.Time // see Subscription.Skipped
+	gap         *gap      // the running search for missing messages, or nil
+	sharedUntil time.Time // ordering is off until this time; see Subscription.Skipped
 
-	// requestHandover is the SDK's function for a handover. It is set before the first Receive.
+	// requestHandover asks the host to finish its work on the scopes. The SDK sets it before the first Receive.
 	requestHandover func(ctx context.Context, scopes []string) error
 	leaving         map[string]bool // the scopes that the current Read is handing over
 
@@ -141,8 +141,8 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	return b, ok, err
 }
 
-// awaitDemand waits until the host has room, and returns wanted = true. If the host wanted messages so far
-// (had), it also returns at a pause, with wanted = false. ok is false if ctx ends first.
+// awaitDemand waits until the host has room, and returns wanted = true. If the argument had is true, it also
+// returns when the host pauses the subscription, with wanted = false. ok is false if ctx ends first.
 func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok bool) {
 	for ctx.Err() == nil {
 		buf.mu.Lock()
@@ -159,8 +159,8 @@ func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok
 	return false, false
 }
 
-// beginFetch returns the arguments for fetch. It reports false if the host has no room, or if a search
-// for missing messages has begun or ended since the caller read g.
+// beginFetch returns the arguments for the next fetch. It returns false if the host has no room, or if g
+// is no longer the current search for missing messages.
 func (buf *receiveBuffer) beginFetch(ctx context.Context, g *gap) (context.Context, pluginapi.Room, bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
@@ -306,10 +306,10 @@ func (buf *receiveBuffer) revoke(scope string) {
 	buf.awaitSettle()
 }
 
-// handOver drops the buffered and future deliveries of scopes until they are revoked, and
-// waits for the host to finish the others.
+// handOver drops the scopes' buffered and future deliveries until the scopes are revoked. It waits
+// for the host to finish the deliveries that it already has.
 func (buf *receiveBuffer) handOver(ctx context.Context, sub *Subscription, scopes []string) error {
-	if buf.caps.Unsettled == core.UnsettledLost { // no other consumer would get the messages that the host skips
+	if buf.caps.Unsettled == core.UnsettledLost { // skip the handover: messages that the host does not start would be lost
 		return nil
 	}
 	buf.mu.Lock()

@@ -26,7 +26,7 @@ type SendQueue[K comparable, T any] struct {
 // lane is the queue of one destination.
 type lane[T any] struct {
 	queued []T
-	more   chan struct{} // signaled when queued stops being empty
+	more   chan struct{} // signaled when a message is added to the empty queue
 }
 
 // NewSendQueue returns a queue that passes messages to send, in order. A batch has all messages

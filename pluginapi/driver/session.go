@@ -20,7 +20,7 @@ type session struct {
 	log   *slog.Logger
 	ctx   context.Context //nolint:containedctx // ends when the session fails or closes
 	fail  context.CancelCauseFunc
-	calls sync.WaitGroup // counts the users of the session; see link.acquire
+	calls sync.WaitGroup // counts the callers that have acquired the session; see link.acquire
 
 	mu      sync.Mutex
 	sends   map[*sendCall]struct{} // calls of Send that still lack receipts
@@ -55,7 +55,7 @@ func (s *session) send(msgs []pluginapi.Outgoing, done func(int, pluginapi.Recei
 	}
 }
 
-// receive takes a receipt from the driver.
+// receive handles the receipt that Session.Send reports for message i of a call.
 func (s *session) receive(call *sendCall, i int, r pluginapi.Receipt) {
 	if r.Status == pluginapi.ReceiptUnknown && r.Fault != nil && r.Fault.Code == core.FaultUnavailable {
 		s.fail(errors.New(r.Fault.Error()))

@@ -23,12 +23,12 @@ type stream struct {
 	*reader
 	lost *pluginapi.LossCounter
 
-	failingSince time.Time // start of the current series of Settle calls with failures; zero if the last call had none
+	failingSince time.Time // when Settle calls began to fail; zero if the last call succeeded
 
 	// Buffers that Settle reuses.
 	results  []pluginapi.Result
 	verdicts []pluginapi.Verdict // the verdicts to pass to the session, with the driver's handles
-	indexes  []int               // the position of each of those in the SDK's list
+	indexes  []int               // for each element of verdicts, its index in the slice passed to Settle
 }
 
 func (s *stream) Profiles() []core.Capabilities { return []core.Capabilities{s.buffer.caps} }
@@ -71,7 +71,7 @@ func (s *stream) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi
 	return s.settle(ctx, vs)
 }
 
-// settle is Settle for a caller that holds s.buffer.settling.
+// settle implements Settle. The caller must have locked s.buffer.settling.
 func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.results, s.verdicts, s.indexes = s.results[:0], s.verdicts[:0], s.indexes[:0]
 	s.buffer.mu.Lock()
@@ -93,7 +93,7 @@ func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi
 	return s.results
 }
 
-// apply passes s.verdicts to the session, and records the failures in s.results. vs is the SDK's list.
+// apply passes s.verdicts to the session, and records failures in s.results. vs holds the SDK's original verdicts.
 func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 	record := func(i int, result pluginapi.Result, err error) {
 		if v := s.verdicts[i]; s.leased() && (isFinal(v.Kind) || v.Refund) && worthResending(err) {
@@ -113,7 +113,7 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 	if s.batchAcks(ctx, session, vs) {
 		return
 	}
-	s.buffer.resendAcks(ctx, session) // older acks first, so that a crash cannot leave only older messages unacked
+	s.buffer.resendAcks(ctx, session) // send older acks first, so that a crash cannot leave an older message unacked behind a newer one
 	if s.buffer.ledger.ordersKeys {
 		s.withholdAcks(vs)
 	}
@@ -134,7 +134,7 @@ func callSettle(ctx context.Context, session *session, verdicts []pluginapi.Verd
 	if len(verdicts) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout) // a revoke may be waiting for this call
+	ctx, cancel := context.WithTimeout(ctx, callTimeout) // limit the call, because a revoke may be waiting for it
 	defer cancel()
 	err := callDriver(session.log, "Settle", func() error {
 		session.Settle(ctx, verdicts, func(i int, err error) {
@@ -165,12 +165,12 @@ func (s *stream) failure(kind core.VerdictKind, err error) pluginapi.Result {
 	return pluginapi.Result{Status: pluginapi.ResultFailed, Fault: toFault(err)}
 }
 
-// recoverFrom reconnects, or starts Read again, if nothing else would bring a message back
-// after its verdict failed.
+// recoverFrom handles a failed verdict. It reconnects or restarts Read if the broker would otherwise
+// not redeliver the message.
 func (s *stream) recoverFrom(err error, session *session) {
 	switch sub, cause := s.current.Load(), toFault(err); {
 	case errors.Is(err, ErrStale), s.ctx.Err() != nil:
-	case s.leased(): // lease expiry redelivers the message, and the handle may be from an earlier session
+	case s.leased(): // do nothing: the lease will expire, and the error may concern an earlier session
 	case !isFault(err):
 		session.fail(err)
 	case cause.Transient && s.buffer.caps.Ack == core.AckCumulative && time.Since(s.failingSince) < commitGrace:
@@ -244,7 +244,7 @@ func (s leasedStream) AckLate(ctx context.Context, handles []any) []pluginapi.Re
 	for i, h := range handles {
 		vs[i] = pluginapi.Verdict{Handle: h, Kind: core.VerdictAck}
 	}
-	// The SDK still holds the results of Settle, so this needs buffers of its own.
+	// Use a new stream with separate buffers, because the SDK still uses the results of the last Settle.
 	return (&stream{reader: s.reader}).Settle(ctx, vs)
 }
 

@@ -42,7 +42,7 @@ type Subscription struct {
 
 	reader  *reader
 	session *session
-	ctx     context.Context //nolint:containedctx // of the Read call
+	ctx     context.Context //nolint:containedctx // the context of the Read call
 	cancel  context.CancelCauseFunc
 	seek    func(context.Context, pluginapi.Position) error
 
@@ -54,13 +54,13 @@ type Subscription struct {
 	ackBatch     int
 
 	neverAckUnseen bool
-	warning        atomic.Value // a string
+	warning        atomic.Value // the string last passed to SetWarning
 
 	onDemand func(wanted bool) error
-	wanted   bool // the last argument of onDemand
+	wanted   bool // the value last passed to onDemand
 
 	countBacklog func(context.Context) (pluginapi.Stats, error)
-	backlog      atomic.Pointer[backlog] // nil while unknown
+	backlog      atomic.Pointer[backlog] // the latest backlog count; nil while unknown
 }
 
 type fetchFunc = func(context.Context, pluginapi.Room) error
@@ -83,19 +83,19 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
-			s.flushAcks(s.ctx) // the next subscription will not know about the unsent acks
+			s.flushAcks(s.ctx) // send them now, because the reopened subscription will not have these acks
 			return fmt.Errorf("%w (%s)", errNarrowed, field)
 		}
 	}
 	var watcher sync.WaitGroup
-	defer watcher.Wait() // runs after the deferred call below has ended s.ctx
+	defer watcher.Wait() // runs after the deferred call below has canceled s.ctx
 	defer r.attach(s)()
 	if s.countBacklog != nil {
 		watcher.Go(s.watchBacklog)
 	}
 	buf := r.buffer
 	if r.leased() {
-		s.flushAcks(s.ctx) // before a fetch can redeliver the acked messages
+		s.flushAcks(s.ctx) // send pending acks first, or a fetch could return their messages again
 		watcher.Go(s.keepResending)
 	}
 	if s.batchesAcks() {
@@ -118,7 +118,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		if err := s.setDemand(wanted); err != nil {
 			return err
 		}
-		if r.leased() && r.hostSilent() { // fetching for an unresponsive host would only expire more leases
+		if r.leased() && r.hostSilent() { // do not fetch for an unresponsive host, because the leases would only expire
 			backoff.Sleep(s.ctx, silencePoll)
 			continue
 		}

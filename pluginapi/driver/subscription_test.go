@@ -176,7 +176,7 @@ func TestFailureVoidsAndStopsCommitsBeforeASlowFetchReturns(t *testing.T) {
 		}
 		b.wantReceive(wide, "void all, returns true")
 		b.wantReceive(wide, "a2")
-		b.settle(ack, "a2", stale) // committing a2 would also commit a1
+		b.settle(ack, "a2", stale) // the ack is stale, because committing a2 would also commit a1
 		time.Sleep(time.Minute)
 	})
 }

@@ -20,7 +20,7 @@ func (t transport[S]) Describe() pluginapi.Spec {
 	d := t.driver
 	ceilings := []core.Capabilities{pluginapi.HeldCapabilities(d.Capabilities)}
 	if c := ceilings[0]; c.Reject == core.RejectDeadLetters {
-		c.Reject = core.RejectDrops // CheckSource may narrow to this mode, which needs a ceiling of its own
+		c.Reject = core.RejectDrops // add a ceiling for this mode, because CheckSource may switch to it
 		ceilings = append(ceilings, c)
 	}
 	return pluginapi.Spec{

@@ -155,7 +155,7 @@ func TestHostShowsTheBacklogWhileTheBrokerReportsIt(t *testing.T) {
 // blockedCounter reports a growing backlog, and delivers none of it.
 type blockedCounter struct {
 	session
-	blocked int // how many of every 10 new messages are blocked
+	blocked int // the number of blocked messages among every 10 new ones
 }
 
 func (c *blockedCounter) Read(ctx context.Context, sub *driver.Subscription) error {
@@ -204,7 +204,7 @@ func TestInstanceIDSurvivesAPluginRestartButIsNewForAnotherHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close(t.Context())
-		conn.(pluginapi.Resumer).ReportResume(func(state []byte) { kept = state }) // a crash skips Close
+		conn.(pluginapi.Resumer).ReportResume(func(state []byte) { kept = state }) // save the resume state as it is reported, because a crash skips Close
 		return id, kept
 	}
 	first, resume := connect(nil)

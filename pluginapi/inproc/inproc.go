@@ -51,7 +51,7 @@ type Generation struct {
 
 	endOnce sync.Once
 	done    chan struct{}
-	exit    process.Exit // set before done is closed
+	exit    process.Exit // how the generation ended; valid once done is closed
 }
 
 // New starts a generation of t and calls Describe. Errors wrap a *core.Fault.

@@ -23,9 +23,9 @@ type Entry struct {
 	Bytes         int64
 	Profile       uint32
 	Settling      bool // an ack, requeue or reject is being applied
-	Deferred      bool // Settle has returned, but the pluginapi.Held wrapper will report the verdict's result later
-	WantResult    bool // the host wants that later result even if the verdict succeeds
-	AcceptedEarly bool // pluginapi.Held reported that later result before its Settle call had returned
+	Deferred      bool // Settle has returned, but pluginapi.Held will report the result later
+	WantResult    bool // the host wants the deferred result even if the verdict succeeds
+	AcceptedEarly bool // pluginapi.Held reported the deferred result before Settle returned
 }
 
 // Ledger assigns ids starting at 1 and finds entries by id. It is not safe for

@@ -46,7 +46,7 @@ type Type struct {
 type Field struct {
 	Name     string
 	Doc      string
-	Index    []int // as in reflect.Value.FieldByIndex
+	Index    []int // the field's index path, for reflect.Value.FieldByIndex
 	Pointer  bool
 	Required bool
 	Default  *string
