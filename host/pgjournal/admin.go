@@ -17,9 +17,9 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// SQL fragments for the state of an entry, where $1 is the service name. An entry
-// counts as claimed only if its replica has sent a recent heartbeat. That holds even if
-// no other replica is left to release the claim.
+// SQL fragments for the state of an entry, where $1 is the service name. An entry counts as claimed only
+// if its replica has sent a recent heartbeat. A dead replica's entries therefore show as unclaimed, even if
+// no other replica is left to release them.
 var (
 	liveReplicas = fmt.Sprintf("SELECT id FROM longshore.replicas WHERE service = $1 AND NOT dead AND seen > now() - interval '%d ms'", takeoverAfter.Milliseconds())
 	isClaimed    = "coalesce(owner = ANY(ARRAY(" + liveReplicas + ")), false)"
@@ -30,7 +30,7 @@ var (
 const (
 	// isUnnamed is a SQL condition for the entries that are scheduled messages.
 	isUnnamed = "(NOT local AND subscription = '' AND failures = 0 OR " + isDelayed + ")"
-	// countUnnamed counts the unnamed scheduled messages in the queue q. It reads all of the queue's entries.
+	// countUnnamed is SQL that counts the unnamed scheduled messages in the queue with alias q. It scans the queue.
 	countUnnamed = "(SELECT count(*) FROM longshore.entries WHERE queue = q.id AND " + isUnnamed + ")"
 )
 
@@ -46,8 +46,7 @@ type admin struct {
 
 var _ operator.Replicated = admin{}
 
-// read calls f with searchLock held, so that slow admin queries use only one
-// connection.
+// read calls f with searchLock held, so that slow admin queries use only one connection.
 func (a admin) read(ctx context.Context, f func() error) error {
 	return a.d.wrapError(a.d.searchLock.with(ctx, f))
 }
@@ -131,8 +130,8 @@ func lineCondition(c *condition, endpoint, subscription, key string) string {
 	return term
 }
 
-// entriesQuery returns a query for one page of the matching entries. The page has the
-// IDs above from, or below it if descending is true.
+// entriesQuery returns a query for one page of the matching entries. The page has IDs > from, or
+// IDs < from if descending is true.
 func (a admin) entriesQuery(s stored.Selection, columns string, from int64, descending bool, limit int) (string, *condition) {
 	id, follows, direction := idSortKey(s.OrderKey != ""), " > ?", ""
 	if descending {
@@ -242,7 +241,7 @@ func (a admin) Cancel(ctx context.Context, f journal.Filter) (journal.Result, er
 	return a.change(ctx, f, named, "DELETE FROM longshore.entries")
 }
 
-// change applies a statement to the matching entries, and then changes the named messages.
+// change applies a SQL statement to the matching entries, and then a namedChange to the matching named messages.
 func (a admin) change(ctx context.Context, f journal.Filter, named namedChange, statement string, args ...any) (total journal.Result, err error) {
 	s, err := a.listing().Resolve(ctx, f)
 	if err != nil {
@@ -258,10 +257,9 @@ func (a admin) change(ctx context.Context, f journal.Filter, named namedChange, 
 	return journal.Result{Changed: total.Changed + more.Changed, Publishing: total.Publishing + more.Publishing}, err
 }
 
-// changeEntries applies a statement to the matching unclaimed entries, page by page. It
-// searches between the writes, newest entry first. It therefore ignores entries that
-// are stored later. Also, deleting a page cannot unblock a held entry that it has yet
-// to check.
+// changeEntries applies a statement to the matching unclaimed entries, page by page. It searches between
+// the writes, newest entry first. With that order it ignores entries that are stored meanwhile, and deleting
+// a page cannot unblock a held entry on a page that is still to come.
 func (a admin) changeEntries(ctx context.Context, s stored.Selection, statement string, args ...any) (total journal.Result, err error) {
 	for before := neverDue; ; {
 		var ids []int64

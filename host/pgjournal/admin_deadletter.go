@@ -61,8 +61,8 @@ func (a admin) DeadLetterGroups(ctx context.Context, f journal.DeadLetterFilter)
 	return groups, err
 }
 
-// changeLetters calls change for each subscription in each page of matching letters, except those
-// stored after the call began.
+// changeLetters reads the matching letters page by page, and calls the function change once for each
+// subscription in a page. It ignores letters stored after the call began.
 func (a admin) changeLetters(ctx context.Context, f journal.DeadLetterFilter, change func(at core.Destination, ids []int64) error) error {
 	s, err := a.search(ctx, f, false)
 	if err != nil {

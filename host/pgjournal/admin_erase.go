@@ -45,7 +45,7 @@ func (e eraser) Split(ctx context.Context, s erasure.Split) ([]string, bool, err
 	return ids, err == nil, e.d.wrapError(err)
 }
 
-// Delete skips locked rows. It holds the service-wide lock, so waiting for a row would block the service.
+// Delete skips locked rows, because waiting for one while holding the service-wide lock would block the service.
 func (e eraser) Delete(ctx context.Context, t stored.Table, rows []erasure.Row) (deleted []string, err error) {
 	if err := e.j.writeUnfenced(ctx, func(b *pgx.Batch) {
 		for _, r := range rows {

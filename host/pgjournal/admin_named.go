@@ -52,7 +52,7 @@ func (a admin) listNamed(ctx context.Context, s stored.Selection, after string, 
 type namedChange func(c *condition) string
 
 // changeNamed changes the matching named messages, page by page. It does not take the service's lock,
-// and it skips the names that a transaction has locked.
+// and it skips messages whose rows another transaction has locked.
 func (a admin) changeNamed(ctx context.Context, s stored.Selection, change namedChange) (total journal.Result, err error) {
 	if exists, err := a.d.hasSchedule(ctx); !exists {
 		return total, a.d.wrapError(err)
@@ -76,7 +76,8 @@ func (a admin) changeNamed(ctx context.Context, s stored.Selection, change named
 	}
 }
 
-// namedStatement changes one page. It returns the numbers of changed and of matching rows, and the last name.
+// namedStatement returns the SQL that changes one page of named messages. The statement's result is the
+// number of changed rows, the number of matching rows, and the page's last name.
 func (a admin) namedStatement(s stored.Selection, after string, change namedChange) (string, *condition) {
 	page, c := a.namedQuery(s, "ctid AS place, name", after, stored.PageEntries)
 	return "WITH page AS (" + page + `),

@@ -20,8 +20,8 @@ import (
 
 // Limits on the result of OutboxBacklogs.
 const (
-	shownDestinations = 10   // per endpoint
-	shownLanes        = 1000 // in total
+	shownDestinations = 10   // the most destinations listed per endpoint
+	shownLanes        = 1000 // the most rows listed in total
 	previewBytes      = 256
 )
 
@@ -172,14 +172,15 @@ func (a admin) setOwner(c *condition, endpoint string) string {
 	return set
 }
 
-// redirectOutbox moves messages to another destination. Those that are ordered by key keep their lane; see laneOf.
+// redirectOutbox moves messages to another destination. Messages that are ordered by key stay in the same
+// ordered group (lane); see laneOf.
 func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (total int, err error) {
 	// Stop at the current last ID, or a program that keeps adding messages would make the loop endless.
 	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
 		return 0, err
 	}
 	ownLanes := fmt.Sprint("lane >= ", int64(shared.KeyLanes))
-	if f.Destination != "" { // a single lane value lets the index find each page
+	if f.Destination != "" { // match the destination's exact lane value, so that the index can find each page
 		ownLanes = fmt.Sprint("lane = ", hash(f.Destination))
 	}
 	if total, err = a.redirectLanes(ctx, f, to, ownLanes, new(hash(to.Name))); err != nil {
@@ -189,8 +190,8 @@ func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to c
 	return total + keyed, err
 }
 
-// redirectLanes redirects the messages that match f and the SQL condition in lanes. It works in pages, oldest
-// first, because each message must be re-encoded. If newLane is not nil, it replaces their lane column.
+// redirectLanes redirects the messages that match both f and the SQL condition passed as lanes. It works in pages,
+// oldest first, because each message must be re-encoded. If newLane is not nil, it replaces their lane column.
 func (a admin) redirectLanes(ctx context.Context, f operator.OutboxFilter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
 	selection := func() *condition {
 		c := a.outboxCondition(f)
@@ -222,7 +223,7 @@ func (a admin) redirectLanes(ctx context.Context, f operator.OutboxFilter, to co
 	}
 }
 
-// redirected returns a stored message with another destination. A damaged one stays as it is.
+// redirected re-encodes a stored message with another destination name. It returns a damaged message unchanged.
 func redirected(message []byte, name string) []byte {
 	c, err := stored.DecodeCopy(message)
 	if err != nil {
@@ -232,7 +233,7 @@ func redirected(message []byte, name string) []byte {
 	return stored.AppendCopy(nil, &c)
 }
 
-// changeOutbox runs an UPDATE or DELETE, and returns the number of its rows.
+// changeOutbox runs an UPDATE or DELETE, and returns the number of rows affected.
 func (a admin) changeOutbox(ctx context.Context, statement string, c *condition) (n int, err error) {
 	if err := a.d.transactDurably(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(stablePlans)

@@ -16,10 +16,10 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// arrivalsOf starts a condition on the service column. Its form makes the planner use outbox_arrivals.
+// arrivalsOf starts a SQL condition on the service column. The || makes the planner use the index outbox_arrivals.
 const arrivalsOf = "service || '' = "
 
-// outboxPage returns a query for the oldest messages that match c. order is a result of idSortKey.
+// outboxPage returns a query for the oldest messages that match c. order is the SQL sort key from idSortKey.
 func outboxPage(columns string, c *condition, order string, limit int) string {
 	page := "SELECT *, octet_length(message) AS size FROM longshore.outbox WHERE " + c.String() + " ORDER BY " + order + " LIMIT " + c.arg(limit)
 	return "SELECT " + columns + " FROM " + limitByBytes(page, "id", c.arg(stored.PageBytes)) + " o ORDER BY id"
@@ -33,7 +33,7 @@ func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit in
 		message  []byte
 	)
 	c := a.outboxCondition(f)
-	// Without the outbox_arrivals index, an unfiltered listing would sort the whole outbox for each page.
+	// List by ID through the index outbox_arrivals. Otherwise each unfiltered page would sort the whole outbox.
 	byArrival := f.Endpoint == "" && f.Destination == ""
 	c.andIf(byArrival, arrivalsOf+"?", cmp.Or(f.Service, a.d.service)).
 		andIf(byArrival, "id + 0 > ?", stored.OutboxRow(f.After)).
@@ -43,7 +43,7 @@ func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit in
 		e.ID, e.Due = stored.OutboxID(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)
 		e.Copy.To.Endpoint = endpoint // moving a message updates only the endpoint column, not the encoded copy
-		e.Copy.Endpoint = ""          // this field held the dedup token; see outboxRow
+		e.Copy.Endpoint = ""          // the outbox stores its dedup token in this field; see outboxRow
 		page = append(page, e)
 	})
 	return page, err
@@ -73,8 +73,8 @@ func (a admin) ParkOutbox(ctx context.Context, id string) (string, error) {
 	return ids[0], nil
 }
 
-// replaceByCopies locks the service's messages and runs the statements that the take function adds to a batch.
-// If they succeed, it inserts the copies in the same transaction, and returns their IDs.
+// replaceByCopies replaces messages with ordinary journal entries in one locked transaction. The function take
+// adds the statements that remove the originals. If they succeed, the entries are inserted and their IDs returned.
 func (a admin) replaceByCopies(ctx context.Context, take func(*pgx.Batch), copies func() []host.JournalEntry) (ids []string, _ error) {
 	err := a.d.writeLock.with(ctx, func() error {
 		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {

@@ -56,7 +56,7 @@ type renamer struct {
 	from, to core.Destination
 }
 
-// sourceQueue is a queue under the old name.
+// sourceQueue is a queue that is to be moved from the old name.
 type sourceQueue struct {
 	id           int64
 	local        bool
@@ -105,12 +105,13 @@ func (m *renamer) run(ctx context.Context) error {
 	return nil
 }
 
-// renameQueue leaves dead replicas' claims in place. A later takeover finds them in the new queue.
+// renameQueue moves one queue's contents to the new name. It keeps the claims of dead replicas, which a
+// later takeover finds in the new queue.
 func (m *renamer) renameQueue(ctx context.Context, source sourceQueue) error {
 	subscription := cmp.Or(m.to.Name, source.subscription)
 	queues := m.d.newQueueSet()
 	target := queues.id(source.local, m.to.Endpoint, subscription)
-	hasCounter, err := m.d.hasSchedule(ctx) // safe: this transaction has read the queues, so a migration must wait for it
+	hasCounter, err := m.d.hasSchedule(ctx) // the result stays valid, because a migration must wait for this transaction
 	if err != nil {
 		return err
 	}
@@ -137,8 +138,8 @@ func (m *renamer) renameQueue(ctx context.Context, source sourceQueue) error {
 	return m.renameLines(ctx, source.id, target, subscription)
 }
 
-// renameLines rewrites a queue's lines (the entries of one order key), a page at a time. A line's ID is a
-// hash that includes the queue's names, so its entries and reservations must get the new ID.
+// renameLines moves a queue's order keys (the lines table), a page at a time. An order key's ID is a hash
+// that includes the queue's names, so the entries and dead letters that refer to it must get the new ID.
 func (m *renamer) renameLines(ctx context.Context, source, target int64, subscription string) error {
 	// Each page starts after the previous page's last key, to skip the rows that were already deleted.
 	const page = "SELECT id, key, sha256(key) FROM longshore.lines WHERE queue = $1 AND sha256(key) > $2 ORDER BY sha256(key) LIMIT $3"

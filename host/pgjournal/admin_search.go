@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// lettersInRange adds a condition on the letters table to c, and returns the sort order. It uses only
-// the part of the filter that one index covers, so other services' letters match too.
+// lettersInRange adds a condition on the letters table to c, and returns the sort order. The condition has only
+// the part of the filter that one index covers, so it also matches other services' letters.
 func lettersInRange(f journal.DeadLetterFilter, c *condition, low, high int64, descending bool) (order string) {
 	order = idSortKey(len(f.IDs) == 0 && f.MessageID+f.Group != "")
 	c.andIf(true, order+" >= ?", low).andIf(true, order+" <= ?", high).
@@ -43,8 +43,8 @@ func (a admin) matchQuery(f journal.DeadLetterFilter, low, high int64, descendin
 	return "SELECT id, group_id, " + letterTime + ", error, " + ifText + "message END, " + ifText + "original END FROM longshore.letters WHERE " + c.String() + " ORDER BY " + order, c
 }
 
-// search starts a search of the letters that are stored now. Admin queries share one connection, which
-// is released after each step.
+// search starts a search of the dead letters, ignoring those stored later. Admin queries share one
+// connection, so the search releases it after each step.
 func (a admin) search(ctx context.Context, f journal.DeadLetterFilter, descending bool) (*stored.LetterSearch, error) {
 	s := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}
 	s.Span = func(n int) (low, high, size int64, err error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// standbyName matches a name in synchronous_standby_names. It also matches the keywords and the
-// number, which is harmless.
+// standbyName matches a name in synchronous_standby_names. It also matches keywords such as ANY, and the
+// standby count, which is harmless.
 var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()"]+`)
 
 // replication is the part of the primary's replication status that any role can read. The states in
@@ -23,10 +23,10 @@ type replication struct {
 	synchronousNames  string
 	synchronousCommit string
 	receivers         []string // the application names of all WAL receivers
-	standbys          []string // receivers, without logical subscribers and backup tools
+	standbys          []string // the names in receivers, except logical subscribers and backup tools
 }
 
-// read adds the query that fills r to the batch. A receiver with a database is a logical subscriber.
+// read queues the query that fills r. A WAL receiver that is connected to a database is a logical subscriber.
 func (r *replication) read(b *pgx.Batch) {
 	b.Queue(`SELECT current_setting('synchronous_standby_names'), current_setting('synchronous_commit'), array_agg(application_name),
 		array_agg(application_name) FILTER (WHERE application_name !~ '^(pg_basebackup|pg_receivewal|barman_)'
@@ -34,7 +34,7 @@ func (r *replication) read(b *pgx.Batch) {
 		FROM pg_stat_replication r`).QueryRow(scanInto(&r.synchronousNames, &r.synchronousCommit, &r.receivers, &r.standbys))
 }
 
-// warning returns why commits do not reach a standby before they are confirmed, or "".
+// warning returns a warning if commits are confirmed before they reach a standby, and otherwise "".
 func (r *replication) warning() string {
 	const loss = ", so a failover to the standby can lose acked messages and reorder others (key order needs a synchronous standby): "
 	switch {
@@ -58,7 +58,7 @@ func (r *replication) lacksStandby() bool {
 	return waits && !slices.ContainsFunc(r.receivers, r.isSynchronous)
 }
 
-// checkStandby records whether a missing standby is why heartbeats fail. Their own error is only a timeout.
+// checkStandby records whether heartbeats fail because a standby is missing. Their error shows only a timeout.
 func (d *database) checkStandby(ctx context.Context, view *shared.View) {
 	var r replication
 	d.standbyMissing.Store(view.Err != nil && d.transact(ctx, 0, r.read) == nil && r.lacksStandby())

@@ -19,30 +19,30 @@ const sweepInterval = 5 * time.Second
 
 const clearClaim = "owner = NULL, lease = NULL"
 
-// claims tracks the entries that the host has claimed and has not yet written a result
-// for. database.writeLock guards all but nextSweep.
+// claims tracks the entries that the host has claimed, until the host writes their results.
+// database.writeLock guards every field except nextSweep.
 type claims struct {
 	byID      map[int64]claim
 	server    int64                     // the database server's start time at the latest claim
-	nextSweep atomic.Pointer[time.Time] // nil until the first claim
+	nextSweep atomic.Pointer[time.Time] // when releaseUnknownClaims next runs; nil until the first claim
 }
 
 type claim struct {
 	owner  int64 // this replica's ID when it made the claim; the ID changes after a takeover
-	server int64 // see pgclient.ServerStartSQL
+	server int64 // the database server's start time when the claim was made
 	// writeFailed means that writing the entry's result returned an error. The write
 	// may have committed anyway, and the host will repeat it.
 	writeFailed bool
 }
 
-// fence keeps a write from changing entries that belong to another replica. A write may change an
-// entry that this replica still owns, if it claimed it since the server last started. It may also
-// change an unclaimed entry, unless this replica has lost a claim on it.
+// fence keeps a write from changing entries that belong to another replica. A write may change an entry
+// that this replica still owns and claimed after the database server last started. It may also change an
+// unclaimed entry, unless this replica has lost a claim on that entry.
 type fence struct {
 	service string
 	owner   int64
 	claims  *claims
-	seenIDs []int64 // all IDs passed to args, including those that may not be changed
+	seenIDs []int64 // every entry ID passed to the method args, even those that the fence excludes
 }
 
 // fenceCondition matches the entries that a write may change. Its four parameters come
@@ -79,9 +79,8 @@ func (j *Journal) withWriteLock(ctx context.Context, f func(owner int64) error) 
 	return j.db.wrapError(j.db.writeLock.with(ctx, func() error { return f(owner) }))
 }
 
-// writeFenced sends a batch whose statements use a fence. On success it forgets the
-// claims on the entries that the batch named. On failure it marks them with
-// writeFailed.
+// writeFenced sends a batch whose statements use a fence. On success it forgets the claims on the entries
+// that the batch refers to. On failure it sets writeFailed on those claims.
 func (j *Journal) writeFenced(ctx context.Context, queue func(b *pgx.Batch, f *fence)) error {
 	return j.withWriteLock(ctx, func(owner int64) error {
 		f := &fence{service: j.db.service, owner: owner, claims: &j.claims}

@@ -69,7 +69,7 @@ func beat(t *testing.T, j *Journal) {
 	succeed(t, j.replica.heartbeatLock.with(t.Context(), func() error { return j.replica.start(t.Context()) }))
 }
 
-// takeOver makes replica b take over a's claims. a sends no heartbeats until thaw is called.
+// takeOver makes replica b take over the claims of replica a, which sends no heartbeats until thaw is called.
 func takeOver(t *testing.T, a, b *Journal) (thaw func()) {
 	thaw = expire(t, a)
 	waittest.Until(t, "the takeover", func() (gone bool) {
@@ -200,7 +200,7 @@ func TestStalledReplicaCannotUndoAnothersWork(t *testing.T) {
 				if rejoined {
 					thaw()
 					beat(t, a)
-					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // replica a must not claim these again until it has written its stale results
+					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // replica a must not claim these entries again until it has written its stale results
 				}
 				want := must(a.Admin().List(ctx, anyEntry, "", 9))
 				letter := letters(1).DeadLetters[0]
@@ -360,7 +360,7 @@ func TestReplaysOfASubscriptionGoToOneReplicaThatHasIt(t *testing.T) {
 
 	succeed(t, a.Close(ctx), b.Close(ctx))
 	beat(t, without)
-	equal(t, running(without), 2) // with no other replica left, this one gets the replays, to stop them with a reason
+	equal(t, running(without), 2) // the last replica lacks the subscription, but gets the replays so that it can stop them
 }
 
 func TestCheckListsReplicasAndFindsAnOldTransaction(t *testing.T) {

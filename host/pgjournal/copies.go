@@ -130,7 +130,7 @@ func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
 // column. The value is clamped, because "retries move" in older releases does not update it.
 const scheduledCopies = "greatest(least(coalesce((to_jsonb(q) ->> 'scheduled')::bigint, 0), entries - parked), 0)"
 
-// stats returns the totals of the copies. scheduled is scheduledCopies or countUnnamed.
+// stats returns the totals of the copies. The argument scheduled is a SQL expression: scheduledCopies or countUnnamed.
 func (d *database) stats(ctx context.Context, scheduled string) (all []host.JournalStats, err error) {
 	var s host.JournalStats
 	err = d.eachRow(ctx, "SELECT endpoint, entries - parked, "+scheduled+", parked, least("+earliestDue+", "+earliestLease+`, $2)

@@ -32,7 +32,7 @@ func TestMarkCountsAsACrashOnlyOnceItsReplicaIsTakenOver(t *testing.T) {
 	<-a.replica.heartbeatLock
 
 	expire(t, a)
-	succeed(t, b.SetCrashMark(ctx, "m", 3)) // this also registers b, which then takes over
+	succeed(t, b.SetCrashMark(ctx, "m", 3)) // this call also registers replica b, which then takes over from replica a
 	waittest.Until(t, "a is taken over", func() bool {
 		_, certain, _ := b.Shared().CrashCount(ctx, "m", 0)
 		return certain

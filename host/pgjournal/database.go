@@ -30,7 +30,7 @@ const (
 // database holds the journal's own connections, for one service.
 type database struct {
 	pool    *pool
-	inbox   *inboxPool // runs handlers' statements, so it copies the application pool's size and query mode
+	inbox   *inboxPool // the pool for handlers' statements; it has the application pool's size and query mode
 	primary primaryFinder
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
@@ -39,18 +39,18 @@ type database struct {
 	writes       shared.OutboxWrites
 	locks        lockWatch
 	sizes        tableSizes
-	scheduleSeen atomic.Bool // see hasSchedule
-	sourcesSeen  atomic.Bool // see hasSources
-	hasWaits     atomic.Bool // without the table of waits, the journal ignores Awaits; see queueFindWaits
-	keyLanes     atomic.Bool // see shared.Outbox.UseKeyLanes
+	scheduleSeen atomic.Bool // true once the schema is known to have the scheduled table
+	sourcesSeen  atomic.Bool // true once the schema is known to have the sources table
+	hasWaits     atomic.Bool // true if the schema has the table of waits; without it, the journal ignores Awaits
+	keyLanes     atomic.Bool // true if outbox messages are ordered by key across destinations
 
-	standbyMissing atomic.Bool // see checkStandby
+	standbyMissing atomic.Bool // true if heartbeats fail because no synchronous standby is connected
 
 	// Callers wait for these locks before they take a connection, so that one stays
 	// free for the heartbeat.
 	writeLock    contextMutex // held by writes that call lockMessages
 	searchLock   contextMutex // held by admin queries
-	scheduleLock contextMutex // held by the other uses of named messages
+	scheduleLock contextMutex // held by all other operations on named messages
 
 	// bucketLock makes all rate limits share one connection. That may be the last free connection, so
 	// their queries have a short timeout.
@@ -124,8 +124,8 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 
 const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2), pg_advisory_xact_lock_shared($3)"
 
-// transactDurably is like transact, for a commit that must survive a crash or a failover. It waits
-// for a synchronous standby even if nothing changes. asyncCommit overrides all of that.
+// transactDurably is like transact, for a commit that must survive a crash or a failover. It waits for a
+// synchronous standby even if nothing changes. A batch that includes asyncCommit does not wait at all.
 func (d *database) transactDurably(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
 	return d.transact(ctx, owner, func(b *pgx.Batch) {
 		b.Queue("SELECT " + pgclient.FlushCommitSQL)
@@ -137,7 +137,7 @@ func (d *database) transactDurably(ctx context.Context, owner int64, queue func(
 // asyncCommit lets a transaction commit without waiting for the disk.
 const asyncCommit = "SELECT set_config('synchronous_commit', 'off', true)"
 
-// isLiveSQL returns a condition that the replica with the given ID has not been taken over.
+// isLiveSQL returns a SQL condition that is true unless the replica with the given ID has been taken over.
 func isLiveSQL(id string) string {
 	return "EXISTS (SELECT FROM longshore.replicas WHERE id = " + id + " AND NOT dead)"
 }
@@ -162,9 +162,8 @@ func (d *database) clockLag() time.Duration { return max(-time.Duration(d.skew.L
 // roughly agree, times are therefore stored unchanged.
 const skewTolerance = 100 * time.Millisecond
 
-// updateSkew corrects d.skew from a reading of the database's clock, which was taken
-// between sent and now. It keeps the current value if that is consistent with the
-// reading.
+// updateSkew corrects d.skew from a reading of the database's clock. The query for the reading was sent at
+// the local time given, and has just returned. d.skew is kept if it is consistent with the reading.
 func (d *database) updateSkew(reading, sent time.Time) {
 	least, most := reading.Sub(time.Now().Round(0)), reading.Sub(sent.Round(0))
 	if skew := time.Duration(d.skew.Load()); skew < least-skewTolerance || skew > most+skewTolerance {

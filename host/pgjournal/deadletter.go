@@ -19,8 +19,8 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
 
-// reservedLineSQL is the FROM clause of a subquery for the order key (alias k) that the letter with the
-// alias l reserves. Adding 0 keeps the planner from scanning the index on line.
+// reservedLineSQL is a subquery's FROM clause. It finds the order key (alias k) that a dead letter (alias l)
+// blocks. Adding 0 keeps the planner from scanning the index on the line column.
 const reservedLineSQL = " FROM longshore.lines k WHERE k.id = (SELECT min(line + 0) FROM longshore.holds WHERE letter = l.id)"
 
 // groupIDSQL is a SQL expression that finds or creates a dead-letter group from the
@@ -34,9 +34,9 @@ const letterTime = "coalesce(first_stored, time)"
 type letterRow struct {
 	dlq.Letter
 	dedup, details, message, original []byte
-	imported                          time.Time // if not zero, the retention counts from here
+	imported                          time.Time // the time of the import, from which retention counts; zero if not imported
 	replaces                          string    // the ID of the local retry that the letter replaces, if any
-	reservedKeys                      []string  // the order keys that the letter reserves
+	reservedKeys                      []string  // the order keys that the letter blocks
 }
 
 func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
@@ -44,8 +44,8 @@ func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
 	return letterRow{Letter: *l, dedup: d.dedupValue("letter", l.Key), details: details, message: stored.LetterMessage(l), original: stored.LetterOriginal(l)}, err
 }
 
-// insertLetters adds statements to the batch that insert dead letters. It skips a
-// letter that replaces an entry if this replica may no longer change that entry.
+// insertLetters adds statements to the batch that insert dead letters. If a letter replaces an entry that
+// this replica may no longer change, the letter is skipped.
 func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 	var rows, reservations [][]any
 	var replaced []string

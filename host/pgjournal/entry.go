@@ -14,10 +14,10 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// neverDue is the due time of a damaged copy.
+// neverDue is the due time given to a damaged copy, so that it is never claimed.
 const neverDue int64 = math.MaxInt64
 
-// isClaimable is the SQL condition of all partial indexes that claims use.
+// isClaimable is the SQL condition for an entry that can be claimed. The partial indexes for claims use it too.
 const isClaimable = "owner IS NULL AND NOT held AND NOT damaged"
 
 // Subqueries for the earliest due time and the earliest lease expiry in the queue with
@@ -88,16 +88,16 @@ func (d *database) dedupValue(kind, key string) []byte {
 	return digest(d.service, kind, key)
 }
 
-// entryRow is a copy or a local retry as it is stored. Copy is set only by decode.
+// entryRow is a copy or a local retry as it is stored. The field Copy is empty until the method decode runs.
 type entryRow struct {
 	host.JournalEntry
 	id, attempt                      int64
 	local, recovered                 bool
 	endpoint, subscription, orderKey string
 	body, history                    []byte
-	awaits                           core.Destination // not set by claims
+	awaits                           core.Destination // the destination that the entry waits for; claims do not read it
 	size                             int              // the message's size; set only for inserts
-	retry                            localretry.Entry // set by decode for a local retry
+	retry                            localretry.Entry // the decoded body of a local retry
 }
 
 // entryColumns lists the columns that entryRow.dest scans, from an entries row with the

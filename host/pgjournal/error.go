@@ -59,7 +59,7 @@ func (d *database) wrapError(err error) error {
 	return diagnosis.Explain(err, headline, fix)
 }
 
-// headlineBySQLState says what the codes of fixBySQLState mean for a running service.
+// headlineBySQLState maps SQLSTATE codes to the problem headline that a running service reports.
 var headlineBySQLState = map[string]string{
 	"28000": "PostgreSQL refuses the login",
 	"28P01": "PostgreSQL refuses the login",
@@ -113,7 +113,7 @@ func hasSQLState(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, e.Code)
 }
 
-// isReadOnly reports whether err is the refusal of a write by a read-only server or session.
+// isReadOnly reports whether err means that a read-only server or session refused a write.
 func isReadOnly(err error) bool { return hasSQLState(err, "25006") }
 
 // isDeallocated reports whether err says that a prepared statement is missing.
@@ -122,12 +122,12 @@ func isDeallocated(err error) bool { return hasSQLState(err, "26000") }
 // isConflict reports whether err is a serialization failure or a deadlock.
 func isConflict(err error) bool { return hasSQLState(err, "40001", "40P01") }
 
-// isTooManyConnections reports whether err is the refusal of a connection, because the server, the
-// database or the role has reached its limit.
+// isTooManyConnections reports whether err means that the server, the database or the role has reached its
+// connection limit.
 func isTooManyConnections(err error) bool { return hasSQLState(err, "53300") }
 
 // isLockTimeout reports whether a statement has stopped waiting for a lock.
 func isLockTimeout(err error) bool { return hasSQLState(err, "55P03") }
 
-// isDenied reports whether err is a refusal for lack of a privilege.
+// isDenied reports whether err means that the role lacks a privilege.
 func isDenied(err error) bool { return hasSQLState(err, "42501") }

@@ -32,7 +32,7 @@ import (
 type failoverNode struct {
 	*node
 	primary, standby *postgres.Server
-	sent             int // messages sent to each subscription
+	sent             int // the number of messages sent to each subscription
 }
 
 var failoverSubscriptions = []string{"retried", "dead", "booked"}
@@ -70,8 +70,8 @@ func (n *failoverNode) awaitAcks() {
 	}
 }
 
-// wantNothingLost waits until every message is acked, and checks that the promoted standby has
-// each one's retry, dead letter or effect exactly once.
+// wantNothingLost waits until every message is acked. It then checks that the promoted standby has exactly
+// one retry, dead letter or database effect for each message.
 func (n *failoverNode) wantNothingLost() {
 	n.t.Helper()
 	n.awaitAcks()
@@ -88,7 +88,7 @@ func (n *failoverNode) wantNothingLost() {
 	equal(n.t, got, map[string]int{"retries": n.sent, "dead letters": n.sent, "effects": n.sent, "distinct effects": n.sent})
 }
 
-// blockFirstCall returns an inbox handler whose first call waits for proceed before it uses its transaction.
+// blockFirstCall returns an inbox handler whose first call blocks on the channel proceed before it runs any SQL.
 func blockFirstCall(t *testing.T) (handler host.Handler[[]byte], started, proceed chan struct{}) {
 	started, proceed = make(chan struct{}), make(chan struct{})
 	first := make(chan struct{}, 1)
@@ -167,7 +167,7 @@ func TestFailoverLosesNoAckedMessageWhenTheStandbyWasCutOffFirst(t *testing.T) {
 	n.standby.Stop()
 	n.send()
 	waittest.Until(t, "the lease has expired", func() bool { return !n.journal.Shared().View().Lease.Valid() })
-	n.send() // without a lease, the host must also store the "booked" messages before it runs them
+	n.send() // without a lease the inbox cannot run, so the host must store the "booked" messages too
 
 	// The host cancels and repeats a stuck commit every few seconds. Cancel the commits sooner here, for 8
 	// heartbeats, so that each write is repeated several times.

@@ -84,7 +84,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	}
 	view.Sources = r.sources.record
 	view.Lock = r.db.locks.reported.Load()
-	if r.db.standbyMissing.Load() { // the missing standby is the real cause: waiting commits keep their locks
+	if r.db.standbyMissing.Load() { // report the missing standby instead, because locks are only held by commits that wait for it
 		view.Lock = nil
 	}
 	r.view.Store(view)
@@ -95,8 +95,8 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	return view.Err
 }
 
-// dropConnections is called after a failed heartbeat. After a failover the other connections are
-// dead too, and those in use may hang.
+// dropConnections closes connections after a failed heartbeat. If the cause was a failover, the other
+// connections are dead too, and those in use may hang.
 func (r *replica) dropConnections(ctx context.Context, lease shared.Lease) {
 	if r.lifetime.Err() != nil {
 		return
@@ -193,7 +193,7 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 		}
 	}
 	service := r.db.service
-	// CASE skips the outbox search for endpoints with a relay row, which may have many deleted messages.
+	// CASE skips searching the outbox if the endpoint already has a relays row. Deleted rows can make that search slow.
 	b.Queue(`INSERT INTO longshore.relays (service, endpoint) SELECT $1::text, e FROM unnest($2::bytea[]) e
 		WHERE CASE WHEN NOT EXISTS (SELECT FROM longshore.relays WHERE service = $1 AND endpoint = e)
 		THEN (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = e ORDER BY lane LIMIT 1) IS NOT NULL END
@@ -217,7 +217,7 @@ type storedMember struct {
 }
 
 func encodeMember(m shared.Member) []byte {
-	machine, _ := os.Hostname() // without a host name, the process ID is enough
+	machine, _ := os.Hostname() // on failure the host name is empty, and the process ID alone names the replica
 	s := storedMember{Name: fmt.Sprintf("%s:%d", machine, os.Getpid())}
 	for _, e := range m.Endpoints {
 		s.Endpoints = append(s.Endpoints, []byte(e))

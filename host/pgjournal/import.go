@@ -72,7 +72,7 @@ func (im *importer) run(ctx context.Context) (err error) {
 	if _, err := im.tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '30s'"); err != nil { // frees the locks if this process stalls
 		return err
 	}
-	// Import named messages before taking the service's lock, because they may wait for a locked name.
+	// Import named messages before taking the service's lock, because inserting one may wait for a row lock.
 	if err := importAll(ctx, im, im.from.named, &im.Named, im.insertNamed); err != nil {
 		return explainMissingSchedule(err)
 	}

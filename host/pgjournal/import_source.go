@@ -132,7 +132,7 @@ func (s *sqliteSource) entries(ctx context.Context, version int, local bool, que
 	}
 	return s.eachRow(ctx, version, query, dest, func() error {
 		e := row
-		_ = e.decode() // a damaged entry is imported too, and is parked when it is claimed
+		_ = e.decode() // ignore the error: a damaged entry is imported too, and parked when claimed
 		e.Due, e.size, e.body = time.Unix(0, due), e.Copy.Message.Size()+e.retry.Message.Size(), append([]byte{}, e.body...)
 		return visit(e, len(e.body), "entry", e.ID, fmt.Sprint(due), e.endpoint, e.subscription, e.Key, string(e.body))
 	})

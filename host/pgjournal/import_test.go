@@ -67,7 +67,7 @@ func TestImportMovesEverythingOnce(t *testing.T) {
 
 	want := Imported{Copies: stored.PageEntries + 2, Local: 4, DeadLetters: 3, Replays: 1, Named: 2}
 	equal(t, must(j.Import(ctx, path)), want)
-	equal(t, everything(ctx, j.Admin()), everything(ctx, a)) // the IDs agree because the database was empty
+	equal(t, everything(ctx, j.Admin()), everything(ctx, a)) // the IDs match because the target database was empty
 	equal(t, must(j.ClaimLocal(ctx, localClaim(9))), claimed)
 
 	must(j.Admin().Cancel(ctx, anyEntry))
@@ -79,7 +79,7 @@ func TestImportMovesEverythingOnce(t *testing.T) {
 	equal(t, must(open(t, j.db.inbox.Pool, "billing").Import(ctx, path)), want)
 }
 
-// sqliteWithNames returns the path of a closed journal that has only named messages.
+// sqliteWithNames returns the path of a closed SQLite journal that has one scheduled message for each name.
 func sqliteWithNames(t *testing.T, names ...string) string {
 	path := filepath.Join(t.TempDir(), "retries.db")
 	j := must(journal.Open(path))

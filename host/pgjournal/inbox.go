@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// lockTimeout limits the wait for marks (inbox rows) that another transaction has locked, because
-	// waiting occupies a worker and a connection. The client enforces it, to save a statement.
+	// lockTimeout limits the wait for marks (inbox rows) that another transaction has locked, because waiting
+	// occupies a worker and a connection. It is enforced on the client side, which saves a SET statement.
 	lockTimeout = 3 * time.Second
-	// timePerMark extends lockTimeout, so that a large batch has time to insert its inbox rows.
+	// timePerMark is added to lockTimeout for each inbox row, so that a large batch has time to insert them all.
 	timePerMark = 100 * time.Microsecond
 )
 
@@ -76,7 +76,7 @@ func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []by
 // beginInbox begins the transaction and inserts an inbox row for each of marks, in one round trip.
 func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts shared.InboxOptions) (*inboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
-	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
+	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this replica stalls
 		return nil, errLeaseExpired
 	}
 	conn, err := d.inbox.acquire(ctx, s.j.replica.healthy)
@@ -110,8 +110,8 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	return nil, err
 }
 
-// queueBegin adds statements that begin the transaction and read the mark lookUp, unless it is nil. At
-// serializable isolation the read runs first, on its own, or it would conflict with every other insert.
+// queueBegin adds statements that begin the transaction. If lookUp is not nil, they also read that inbox row. At
+// serializable isolation the read gets its own earlier transaction, or it would conflict with every other insert.
 func (t *inboxTx) queueBegin(b *pgx.Batch, lookUp []byte, level pgx.TxIsoLevel) {
 	begin := "BEGIN"
 	if level != "" {
@@ -143,14 +143,14 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 	hashes := make([][]byte, len(marks))
 	for i, mark := range marks {
 		hashes[i] = t.db.inboxMark(mark)
-		t.found[string(hashes[i])] = true // assume a duplicate, unless insertMarks returns the mark as new
+		t.found[string(hashes[i])] = true // assume that the message is a duplicate, unless insertMarks returns its row as new
 	}
 	args := []any{lockReplica, int32(owner), hashes, t.db.service, retention.Microseconds(), int64(t.tag)}
 	queueEach(b, insertMarks, args, []any{&t.added}, func() { delete(t.found, string(t.added)) })
 }
 
-// insertMarks inserts inbox marks and returns the new ones. It locks the existing ones. A lock is
-// written to the WAL, so a duplicate's commit waits until a synchronous standby has the mark.
+// insertMarks inserts inbox rows, returns the new ones and locks the existing ones. A row lock is written
+// to the WAL, so the commit for a duplicate message waits until a synchronous standby has the existing row.
 const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
 	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + pgclient.FlushCommitSQL + `,

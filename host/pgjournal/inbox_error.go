@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// probeTimeout limits the check whether the database still answers after an inbox transaction has
+// probeTimeout is how long to wait for the database to answer a probe, after an inbox transaction has
 // lost its connection.
 const probeTimeout = 2 * time.Second
 
@@ -48,8 +48,7 @@ func noticeTxErrors(c *pgconn.Config) {
 	}
 }
 
-// exceededTimeout returns the error with which the server has disconnected conn for a transaction
-// timeout, or nil.
+// exceededTimeout returns the server's error if it disconnected conn because a transaction timed out, or nil.
 func exceededTimeout(conn *pgconn.PgConn) *pgconn.PgError {
 	e, _ := conn.CustomData()[timeoutKey].(*pgconn.PgError)
 	return e
@@ -78,8 +77,8 @@ func forgetTxErrors(conn *pgconn.PgConn) {
 	delete(conn.CustomData(), lateIsolationKey)
 }
 
-// explain wraps the error of a step so that the host can distinguish handler failures from database
-// failures. Call it before the transaction's connection is released.
+// explain wraps an error of the inbox transaction so that the host can distinguish handler failures from
+// database failures. Call it before the transaction's connection is released.
 func (t *inboxTx) explain(step string, err error) error {
 	if err == nil {
 		return nil
@@ -115,7 +114,7 @@ type unavailableError struct{ error }
 
 func (e unavailableError) Unwrap() []error { return []error{shared.ErrUnavailable, e.error} }
 
-// disconnectedError is the loss of one connection to a working database.
+// disconnectedError means that one connection was lost although the database still works.
 type disconnectedError struct{ error }
 
 func (e disconnectedError) Unwrap() []error { return []error{shared.ErrDisconnected, e.error} }

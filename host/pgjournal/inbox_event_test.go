@@ -34,7 +34,7 @@ func bookEntry(ctx context.Context, m *rawMessage) error {
 	return book(ctx, &rawMessage{Value: []byte(m.Header("entry"))})
 }
 
-// singleAndBatch has two ways to register a handler for "orders": with Handle and with HandleBatch.
+// singleAndBatch holds two functions that register a handler for "orders", with Handle and with HandleBatch.
 var singleAndBatch = map[string]func(*node, host.Handler[[]byte], ...host.Rule){
 	"single": func(n *node, handler host.Handler[[]byte], rules ...host.Rule) {
 		host.Handle(n.bus.Subscription("orders"), handler, rules...)
@@ -90,7 +90,7 @@ func (n *node) commitOldMarks(marks ...string) {
 func TestEventsThatAnEarlierReleaseSkippedCanBeRecovered(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)
-	// Each call uses a new broker, so messages get the same positions again, as after a rewind.
+	// Each call of read uses a new broker, so messages get the same positions again, as after a rewind.
 	read := func(inbox host.Rule, messages ...hosttest.Message) {
 		n := newNode(t, pool).start(bookEntry, inbox)
 		n.broker.Deliver("orders", messages...)
@@ -102,7 +102,7 @@ func TestEventsThatAnEarlierReleaseSkippedCanBeRecovered(t *testing.T) {
 	newNode(t, pool).commitOldMarks(`event "/s" "x"`, position(1), position(2), "id m")
 
 	read(host.Inbox(), append(topic, event("new", "4"))...)
-	wantLedger(t, pool, "new") // a rewind alone recovers nothing, but the old event row no longer blocks new events
+	wantLedger(t, pool, "new") // the skipped events are still skipped after a rewind; only the new event is applied
 
 	recovering := host.Inbox(host.InboxID(func(m core.Message) string { return "recovered " + m.ID() }))
 	for range 2 {

@@ -104,7 +104,7 @@ func TestOneLostConnectionCostsNoAttempt(t *testing.T) {
 func TestHandlerThatEndsItsTransactionUsesAnAttempt(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)
-	// idle waits until the server has disconnected the transaction.
+	// idle leaves the transaction idle until the server closes its connection.
 	idle := func(ctx context.Context) {
 		tx := InboxTx(ctx)
 		tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = 1")
@@ -117,7 +117,7 @@ func TestHandlerThatEndsItsTransactionUsesAnAttempt(t *testing.T) {
 	cases := map[string]struct {
 		handler host.Handler[[]byte]
 		want    string
-		runs    int // handler runs per attempt; a slow database can cause more
+		runs    int // the expected number of handler runs per attempt; a slow database can cause more
 	}{
 		"idles before a query":  {func(ctx context.Context, m *rawMessage) error { idle(ctx); return book(ctx, m) }, timedOut, 1},
 		"idles before commit":   {func(ctx context.Context, _ *rawMessage) error { idle(ctx); return nil }, timedOut, 1},

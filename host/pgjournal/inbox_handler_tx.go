@@ -14,7 +14,7 @@ import (
 // that the inbox mark cannot be committed without the outgoing messages.
 type handlerTx struct {
 	watchedTx
-	// exposed is set once the handler holds a savepoint or LargeObjects, which close cannot invalidate.
+	// exposed is true once the handler holds a savepoint or LargeObjects. The method close cannot invalidate those.
 	exposed bool
 }
 
@@ -54,7 +54,7 @@ func (w *watchedTx) watch(sql string) {
 }
 
 func (w *watchedTx) Conn() *pgx.Conn {
-	w.mayHaveEnded.Store(true) // statements on the raw connection bypass watch
+	w.mayHaveEnded.Store(true) // SQL on the raw connection cannot be inspected, and might end the transaction
 	return w.conn
 }
 

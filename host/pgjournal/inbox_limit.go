@@ -9,16 +9,16 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// fairShare returns the inbox's connection limit, given how many more the server would accept. It
-// reserves poolSize connections for a journal, and a fifth of the rest. So an inbox with many
-// connections closes some, while one with few can still open more.
+// fairShare returns the inbox's connection limit. free is how many more connections the server would accept.
+// The limit leaves poolSize connections for a journal, and a fifth of the rest unused. An inbox with many
+// connections therefore closes some, while one with few can still open more.
 func (p *inboxPool) fairShare(free int) int { return (p.open() + free - poolSize) * 4 / 5 }
 
 // giveWay lowers the limit after the server has refused a connection.
 func (p *inboxPool) giveWay() { p.setLimit(min(p.currentLimit(), p.fairShare(0))) }
 
-// limitInbox limits the inbox to its fair share once the server runs out of connections, until that
-// share is the whole pool again. Each replica counts the free connections itself, because a replica
+// limitInbox lowers the inbox's connection limit to fairShare once the server runs out of connections, until
+// fairShare covers the whole pool again. Each replica counts the free connections itself, because a replica
 // that cannot connect has no way to notify the others.
 func (d *database) limitInbox(ctx context.Context) {
 	p := d.inbox

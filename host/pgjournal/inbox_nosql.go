@@ -17,7 +17,7 @@ import (
 // noSQLTx is the inbox transaction of hosttest's in-memory journal. A handler can pass it to a fake
 // store, but any query fails the test. Methods whose callers expect a usable result panic.
 type noSQLTx struct {
-	*handlerTx // nil; only for Commit and Rollback
+	*handlerTx // always nil; embedded only for its Commit and Rollback methods
 	report     func()
 }
 
@@ -27,7 +27,7 @@ func (t noSQLTx) refuse() error {
 	return host.DeadLetter(shared.ErrNoSQL)
 }
 
-// sqlTx returns t for package database/sql. The result works until ended is closed.
+// sqlTx returns t as a *sql.Tx. The result is usable until the given channel is closed.
 func (t noSQLTx) sqlTx(ended <-chan struct{}) *sql.Tx {
 	var h sqlHandle
 	tx := h.current(context.Background(), nil, func(string) (*stdlib.Conn, error) { return nil, t.refuse() })

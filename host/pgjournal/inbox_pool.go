@@ -15,20 +15,20 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// inboxPool has the connections of inbox transactions. Once the server has run out of connections,
-// it uses fewer than its size, so that the journal and new replicas can connect.
+// inboxPool is the connection pool for inbox transactions. Once the server has run out of connections,
+// the pool stays below its configured size, so that the journal and new replicas can connect.
 type inboxPool struct {
 	*pool
-	connector driver.Connector // wraps pool
+	connector driver.Connector // exposes the embedded pool to database/sql
 	sqlDB     *sqlDB
-	slots     chan struct{} // a semaphore with one element per connection in use, plus withdrawn
-	waited    atomic.Bool   // a transaction has had to wait for a slot since the last takeShortage
-	waiting   atomic.Int32  // the transactions that wait for a slot now
+	slots     chan struct{} // a semaphore with one element per connection in use or withdrawn slot
+	waited    atomic.Bool   // true if a transaction has waited for a slot since the last takeShortage call
+	waiting   atomic.Int32  // the number of transactions that are waiting for a slot
 	pooler    pooler
 
 	mu        sync.Mutex
-	limit     int // at least 1
-	withdrawn int // slots kept filled to enforce limit; grows to cap(slots) - limit as transactions end
+	limit     int // the most connections that may be in use; at least 1
+	withdrawn int // the number of slots kept filled to enforce limit; grows to cap(slots) - limit as transactions end
 }
 
 func newInboxPool(p *pool) *inboxPool {
@@ -70,7 +70,7 @@ func (p *inboxPool) release(conn *stdlib.Conn) {
 	if withdrawn {
 		discard(conn.Conn())
 	}
-	_ = conn.Close() // it only returns the connection to the pool
+	_ = conn.Close() // Close only returns the connection to the pool
 	if !withdrawn {
 		<-p.slots
 	}
@@ -93,7 +93,7 @@ func (p *inboxPool) takeSlot(ctx context.Context) error {
 	}
 }
 
-// withdrawSlot takes the caller's slot out of use if there are more than the limit allows.
+// withdrawSlot takes the caller's slot out of use if more slots are usable than the limit allows.
 func (p *inboxPool) withdrawSlot() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +111,7 @@ func discard(conn *pgx.Conn) {
 	_ = conn.Close(ctx) // the socket is closed even after an error
 }
 
-// setLimit changes how many connections may be open. Those in use close when their transactions end.
+// setLimit changes how many connections may be open. Excess connections close when their transactions end.
 func (p *inboxPool) setLimit(limit int) {
 	limit = min(max(limit, 1), cap(p.slots))
 	p.resizeSlots(limit)

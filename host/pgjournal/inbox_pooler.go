@@ -21,7 +21,7 @@ const (
 	maxGrowthInterval   = 4 * time.Minute
 )
 
-// Behind a pooler, a late heartbeat has two possible causes that a client cannot tell apart.
+// Error text for a heartbeat timeout behind a pooler. A client cannot tell the two possible causes apart.
 const (
 	poolerCauses = "the connection pooler ran out of server connections or the database stalled"
 	poolerFix    = "after a stall, wait for the inbox to grow back; " +
@@ -36,9 +36,9 @@ type pooler struct {
 	present atomic.Bool
 
 	mu       sync.Mutex
-	open     []*pooledTx   // oldest first
-	suspects bool          // the latest heartbeat timed out, so transactions were evicted
-	interval time.Duration // 0 unless the pooler has run out
+	open     []*pooledTx   // the open transactions, oldest first
+	suspects bool          // true if the latest heartbeat timed out, and transactions were therefore evicted
+	interval time.Duration // the time between increases of the limit; 0 unless the pooler has run out of connections
 	growAt   time.Time
 }
 
@@ -74,8 +74,8 @@ func (p *pooler) remove(t *pooledTx) {
 	}
 }
 
-// onHeartbeat evicts transactions after a heartbeat times out. If the next heartbeat succeeds, the
-// pooler may have been the cause, so the limit then grows back more slowly.
+// onHeartbeat evicts transactions after a heartbeat times out. If the next heartbeat succeeds, the pooler
+// may have caused the timeout, so the inbox's connection limit then grows back more slowly.
 func (p *inboxPool) onHeartbeat(succeeded, timedOut bool) {
 	s := &p.pooler
 	s.mu.Lock()
@@ -107,7 +107,7 @@ func (p *inboxPool) evict() {
 	s.open = kept
 }
 
-// growBehindPooler raises the limit by one step, if that is due.
+// growBehindPooler raises the inbox's connection limit by one step, if it is time for the next increase.
 func (p *inboxPool) growBehindPooler() {
 	s := &p.pooler
 	s.mu.Lock()

@@ -19,8 +19,8 @@ import (
 const setKeepalives = `SELECT set_config('tcp_keepalives_idle', '15', $1), set_config('tcp_keepalives_interval', '5', $1),
 	set_config('tcp_keepalives_count', '3', $1)`
 
-// isolationKey is the key in a connection's custom data for its default isolation level. Only
-// connections that withSessionSetup has set up have it.
+// isolationKey is the key in a connection's custom data for its default isolation level. The key is present
+// only on connections that withSessionSetup has prepared.
 const isolationKey = "longshore.isolation"
 
 // withSessionSetup changes c so that direct connections set the keepalives and prepare insertMarks

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
-// sqlCloseTimeout limits the wait for statements and rows that a handler has left behind.
+// sqlCloseTimeout limits the wait for statements and rows that are still open when a handler returns.
 const sqlCloseTimeout = 3 * time.Second
 
 var (
@@ -63,7 +63,7 @@ func (t *inboxTx) lend(query string) (*stdlib.Conn, error) {
 	switch {
 	case endsTransaction(query):
 		return nil, errHostOwnsTx
-	case t.raw.IsBusy(): // package stdlib would only report a bad connection
+	case t.raw.IsBusy(): // check here for a clear error, because package stdlib would only report a bad connection
 		return nil, errRowsOpen
 	}
 	return t.conn, nil
@@ -76,7 +76,7 @@ func (t *inboxTx) closeSQL() error {
 	if closed != nil && !monitor.AwaitFor(context.Background(), closed, sqlCloseTimeout) {
 		t.sqlErr = errSQLInUse
 		_ = t.raw.Conn().Close() // interrupts a statement; unlike pgx, the socket is safe for concurrent use
-		// This times out while the handler holds sql.RawBytes.
+		// This wait times out if the handler still holds sql.RawBytes.
 		monitor.AwaitFor(context.Background(), closed, sqlCloseTimeout)
 	}
 	return t.sqlErr
@@ -85,7 +85,7 @@ func (t *inboxTx) closeSQL() error {
 // sqlHandle holds the *sql.Tx of an inbox transaction, once the handler has asked for one. The
 // zero value is ready to use.
 type sqlHandle struct {
-	finished atomic.Bool // the handler has called Commit or Rollback on tx
+	finished atomic.Bool // true once the handler has called Commit or Rollback on tx
 
 	mu       sync.Mutex
 	conn     *sql.Conn
@@ -94,7 +94,7 @@ type sqlHandle struct {
 	closed   bool
 }
 
-// current returns a transaction of db whose statements run on the connection from lend.
+// current returns the handler's *sql.Tx. Its statements run on the connection that the function lend returns.
 func (h *sqlHandle) current(ctx context.Context, db *sqlDB, lend lendFunc) *sql.Tx {
 	h.mu.Lock()
 	defer h.mu.Unlock()

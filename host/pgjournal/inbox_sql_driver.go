@@ -31,8 +31,8 @@ type sqlDB struct {
 
 	mu     sync.Mutex
 	loans  int
-	limit  int // from the application's SetMaxOpenConns, or 0
-	raised int // the limit that countLoans has set
+	limit  int // the limit that the application set with SetMaxOpenConns, or 0
+	raised int // the higher limit that countLoans has set in its place
 }
 
 func newSQLDB() *sqlDB {
@@ -49,8 +49,8 @@ func (s sharedStore) SQLDB(pool *pgxpool.Pool) *sql.DB {
 	return db.DB
 }
 
-// borrow returns a connection that uses l, and a function that closes it. It falls back to a temporary
-// *sql.DB if db is nil, is closed, or has no free connection before ctx ends.
+// borrow returns a *sql.Conn on the inbox connection that l lends, and a function that closes it. It falls back
+// to a temporary *sql.DB if db is nil, is closed, or has no free connection before ctx ends.
 func (db *sqlDB) borrow(ctx context.Context, l *loan) (_ *sql.Conn, giveBack func()) {
 	if db != nil {
 		db.countLoans(1)
@@ -103,8 +103,8 @@ func (l *loan) Rollback() error {
 	return errHostOwnsTx
 }
 
-// acquireSQLConn takes a connection from the result of stdlib.GetPoolConnector. Its Close method
-// gives it back.
+// acquireSQLConn takes a connection from a connector made by stdlib.GetPoolConnector. Closing the
+// connection returns it to the pool.
 func acquireSQLConn(ctx context.Context, pool driver.Connector) (*stdlib.Conn, error) {
 	conn, err := pool.Connect(ctx)
 	if err != nil {
@@ -118,8 +118,8 @@ type sqlConnector struct{ db *sqlDB }
 func (c sqlConnector) Connect(context.Context) (driver.Conn, error) { return &sqlConn{db: c.db}, nil }
 func (sqlConnector) Driver() driver.Driver                          { return stdlib.GetDefaultDriver() }
 
-// sqlConn is a driver.Conn that starts without a database connection. Either a loan is attached to it,
-// or it takes a connection from the pool for its first statement.
+// sqlConn is a driver.Conn that starts without a database connection. It either borrows an inbox
+// transaction's connection (a loan), or takes one from the pool for its first statement.
 type sqlConn struct {
 	db     *sqlDB
 	loan   *loan
@@ -138,8 +138,8 @@ func (c *sqlConn) connFor(ctx context.Context, query string) (_ *stdlib.Conn, er
 	return c.pooled, err
 }
 
-// IsValid keeps package database/sql from reusing the connection, whatever SetMaxIdleConns allows. A
-// loan must not be reused, and the pgx pool already keeps idle connections.
+// IsValid returns false, so that database/sql never reuses the connection, whatever SetMaxIdleConns allows. An
+// inbox transaction's connection must not be reused, and the pgx pool already keeps idle connections.
 func (*sqlConn) IsValid() bool { return false }
 
 func (c *sqlConn) Close() error {
@@ -173,7 +173,7 @@ func (c *sqlConn) QueryContext(ctx context.Context, query string, args []driver.
 	if err != nil {
 		return nil, err
 	}
-	// After a panic in an argument's Value method, database/sql would never release the connection.
+	// Recover from a panic in an argument's Value method, or database/sql would never release the connection.
 	if p := guard.Call(func() { rows, err = conn.QueryContext(ctx, query, args) }); p != nil {
 		return nil, (*host.PanicError)(p)
 	}
@@ -209,7 +209,7 @@ func (s sqlStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (dr
 	return s.conn.QueryContext(ctx, s.query, args)
 }
 
-func (sqlStmt) NumInput() int                              { return -1 } // pgx checks it
+func (sqlStmt) NumInput() int                              { return -1 } // pgx checks the number of arguments
 func (sqlStmt) Close() error                               { return nil }
 func (sqlStmt) Exec([]driver.Value) (driver.Result, error) { return nil, errNoContext }
 func (sqlStmt) Query([]driver.Value) (driver.Rows, error)  { return nil, errNoContext }

@@ -47,7 +47,7 @@ func TestSQLTxIsTheInboxTransaction(t *testing.T) {
 			n := newNode(t, pool)
 			register(n, func(ctx context.Context, m *rawMessage) error {
 				tx := InboxSQLTx(ctx)
-				defer tx.Rollback() // harmless: the next message of a batch gets a new sql.Tx
+				defer tx.Rollback() // this is harmless, because the next message of a batch gets a new sql.Tx
 				if err := errors.Join(book(ctx, m), execSQL(ctx, "UPDATE ledger SET entry = upper(entry)")); err != nil {
 					return err
 				}
@@ -188,7 +188,7 @@ func TestFailuresOfAnSQLTxAreBlamedAsWithPgx(t *testing.T) {
 			n := newNode(t, pool).start(func(ctx context.Context, _ *rawMessage) error {
 				runs.Add(1)
 				execSQL(ctx, insertEntry, name)
-				execSQL(ctx, c.query) // the error is swallowed
+				execSQL(ctx, c.query) // the handler deliberately ignores this statement's error
 				return ctx.Err()
 			}, host.Inbox(), host.Timeout(timeout), host.MaxAttempts(1), host.StoreDeadLetters())
 			n.broker.Deliver("orders", identified("1", "x"))
@@ -223,7 +223,7 @@ func TestCallThatCannotBeUndoneIsNotCommitted(t *testing.T) {
 	pool := newLedger(t)
 	tx, ctx := beginSQL(t, newNode(t, pool).start(nil).journal)
 	undo := must(tx.Savepoint(ctx))
-	must(InboxSQLTx(ctx).Query(insertEntry+" RETURNING entry", "x")) // the rows stay open
+	must(InboxSQLTx(ctx).Query(insertEntry+" RETURNING entry", "x")) // the rows are deliberately left open
 	undo()
 	if err := tx.Commit(ctx, nil); err == nil || errors.Is(err, shared.ErrUnavailable) {
 		t.Errorf("got %v, want a failure of the handler", err)

@@ -24,7 +24,7 @@ func endsTransaction(query string) bool {
 	return true
 }
 
-// startsWithEnd is like endsTransaction for the first statement.
+// startsWithEnd is like endsTransaction, but checks only the first statement in query.
 func startsWithEnd(query string) bool {
 	nextIs := func(keyword string) bool {
 		token, rest := cutToken(query)
@@ -79,7 +79,7 @@ func afterComment(s string) string {
 	return ""
 }
 
-// afterToken skips the token with which s starts. A doubled quote counts as the start of another.
+// afterToken returns s without its first token. It treats a doubled quote as the start of a new quoted token.
 func afterToken(s string) (rest string) {
 	switch {
 	case s[0] == '\'' || s[0] == '"':

@@ -31,11 +31,11 @@ const (
 	inTransaction = 'T'
 )
 
-// inboxTx keeps its connection until Commit has succeeded, or until Abort or Rollback.
+// inboxTx is one inbox transaction. It keeps its connection until Commit succeeds, or until Abort or Rollback.
 type inboxTx struct {
 	db      *database
 	replica *replica
-	conn    *stdlib.Conn   // nil once it is released
+	conn    *stdlib.Conn   // the transaction's connection; nil once it is released
 	raw     *pgconn.PgConn // conn's underlying connection
 	tag     txTag
 	pooled  pooledTx
@@ -44,8 +44,8 @@ type inboxTx struct {
 	found   map[string]bool // the inbox rows that already existed, by hash
 	added   []byte          // the hash of one of the new inbox rows
 
-	sqlErr  error // from closeSQL
-	undoErr error // a rollback to a savepoint has failed
+	sqlErr  error // the error from closeSQL, if any
+	undoErr error // the error from a failed rollback to a savepoint, if any
 }
 
 func (t *inboxTx) Found(mark []byte) bool {
@@ -67,7 +67,7 @@ func (t *inboxTx) Savepoint(ctx context.Context) (undo func(), err error) {
 	}, nil
 }
 
-// exec runs a statement while middleware may still hold the transaction.
+// exec runs one of the host's own statements. It locks out database/sql, which middleware may still be using.
 func (t *inboxTx) exec(ctx context.Context, statement string) error {
 	return t.sql.exclusively(func() error {
 		_, err := t.handler.Exec(ctx, statement)
@@ -136,7 +136,7 @@ func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error 
 		}
 		return tx.Commit(ctx)
 	}
-	// In an aborted transaction the first statement fails, so this cannot be a silent rollback.
+	// COMMIT cannot silently roll back here: in an aborted transaction, the batch's first statement would fail.
 	b.Queue("COMMIT")
 	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
 		return err
@@ -145,9 +145,9 @@ func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error 
 	return nil
 }
 
-// queueMarkCheck makes a batch fail if the handler's own SQL rolled back the inbox rows. If it committed them
-// instead, a retry would be skipped as a duplicate, so the batch must store its messages now. The inbox is read
-// only if the original transaction has ended, because the read would make serializable transactions conflict.
+// queueMarkCheck makes a batch fail if the handler's own SQL rolled back the inbox rows. If the handler committed
+// them instead, a retry would be skipped as a duplicate, so the batch goes on to store the messages. The check reads
+// the inbox only if the original transaction has ended, because the read would make serializable transactions conflict.
 func (t *inboxTx) queueMarkCheck(b *pgx.Batch) {
 	const divisionByZero = "22012"
 	const query = "SELECT 1 / (current_setting('" + firstTxSetting + "', true) IS NOT DISTINCT FROM 'on' OR EXISTS (" + selectMark + "))::int"
@@ -184,7 +184,7 @@ func (t *inboxTx) Rollback() {
 }
 
 func (t *inboxTx) rollBack() error {
-	_ = t.closeSQL() // if it has broken the connection, the rollback makes pgx notice
+	_ = t.closeSQL() // if closeSQL breaks the connection, pgx notices during the rollback
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
 	return t.handler.Tx.Rollback(ctx)

@@ -87,7 +87,7 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 					n.broker.Handled(t, "orders", identified(mode+payload, payload))
 					return conn.Load().trips.Swap(0)
 				}
-				trips("first") // fills the caches
+				trips("first") // the first transaction fills the statement caches
 				want := "3 3 2"
 				if mode == "describe_exec" { // this mode describes each statement before executing it
 					want = "5 6 3"
@@ -103,8 +103,8 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 
 var forAnHour = shared.InboxOptions{Retention: time.Hour}
 
-// beginMarked begins a transaction that inserts the inbox row mark. The host would use the first result, and a
-// handler the second.
+// beginMarked begins an inbox transaction that inserts an inbox row for the ID in mark. It returns the
+// transaction twice: as the host sees it, and as a handler sees it.
 func beginMarked(t *testing.T, j *Journal, mark string) (shared.InboxTx, pgx.Tx) {
 	tx := must(j.Shared().BeginInbox(t.Context(), [][]byte{[]byte(mark)}, nil, forAnHour))
 	t.Cleanup(tx.Rollback)

@@ -41,8 +41,8 @@ func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, r
 // busyNode is a replica with 16 inbox workers that never run out of messages.
 type busyNode struct {
 	*node
-	running atomic.Int32 // handlers currently running
-	gate    sync.Mutex   // handlers wait while the test holds it
+	running atomic.Int32 // the number of handlers that are running
+	gate    sync.Mutex   // handlers block while the test holds this lock
 	unready atomic.Pointer[string]
 }
 
@@ -79,7 +79,7 @@ func (n *busyNode) awaitAllWorkers() {
 	waittest.Until(n.t, "all workers run", func() bool { return n.running.Load() == 16 })
 }
 
-// expectSteady waits until the replica has handled messages during three more heartbeats.
+// expectSteady checks that the replica keeps handling messages for three more heartbeats.
 func (n *busyNode) expectSteady() {
 	n.t.Helper()
 	for range 3 {
@@ -137,7 +137,7 @@ func TestInboxMakesRoomForAReplicaThatTheServerRefuses(t *testing.T) {
 	admin, pool, role := limitedRole(t, -1)
 	a := startBusyNode(t, pool, "a")
 	a.awaitAllWorkers()
-	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // a already has its connections, so only b is refused
+	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // replica a already has its connections, so only replica b is refused
 	startBusyNode(t, pool, "b").expectSteady()
 	a.expectSteady()
 }

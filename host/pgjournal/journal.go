@@ -23,10 +23,10 @@ type Journal struct {
 	replica   *replica
 	cursors   laneCursors
 	claims    claims
-	replayed  sync.Map // by letter ID: the server's start time when ReadReplay read it, until RecordReplay
+	replayed  sync.Map // maps each letter ID in a replay to the server's start time when the letter was read
 	closeOnce sync.Once
 
-	repeating atomic.Bool // the latest WriteLocal failed
+	repeating atomic.Bool // true if the latest WriteLocal failed, so that the host will repeat it
 }
 
 var _ durable.Replicated = (*Journal)(nil)

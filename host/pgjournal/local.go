@@ -59,7 +59,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 	})
 }
 
-// rescheduleLocal returns a fenced statement that reschedules the entries, with their IDs and its rows.
+// rescheduleLocal returns a fenced UPDATE that reschedules the entries, their IDs, and a row of parameters for each.
 func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string, ids []string, rows [][]any) {
 	withAwaits := d.hasWaits.Load() && slices.ContainsFunc(entries, func(e localretry.Entry) bool { return !e.Awaits.IsZero() })
 	ids, rows = latestByID(entries, func(e *localretry.Entry) (string, []any) {
@@ -69,7 +69,7 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string
 		}
 		return e.ID, row
 	})
-	statement = "UPDATE longshore.entries SET " + clearClaim + ", damaged = false, recovered = false, attempt = 1, due = u.due, body = u.body" // see isDelayed
+	statement = "UPDATE longshore.entries SET " + clearClaim + ", damaged = false, recovered = false, attempt = 1, due = u.due, body = u.body" // isDelayed relies on attempt = 1
 	if withAwaits {
 		statement += `, awaits = u.awaits, awaits_endpoint = u.endpoint, awaits_name = u.name, awaits_updates = coalesce(awaits_updates, 0) + 1
 			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bytea[], $10::bytea[]) u (entry, due, body, awaits, endpoint, name)`
@@ -182,7 +182,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 		if !c.Awaits.IsZero() {
 			return nil, nil
 		}
-		query = claimQuery // its fourth parameter is a lease instead of awaits, but NULL suits both
+		query = claimQuery // the older query takes a lease instead of awaits as $4; both are NULL here
 	}
 	rows, err := j.claimEntries(ctx, mayBeLost, query, func(owner int64) []any {
 		return []any{
@@ -209,7 +209,7 @@ func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 	}), j.db.wrapError(err)
 }
 
-// usedLocalQueues selects the queues that LocalStats describes, with the alias q. $1 is the service.
+// usedLocalQueues is a SQL FROM clause for the queues that LocalStats describes, with alias q. $1 is the service.
 const usedLocalQueues = "longshore.queues q WHERE service = $1 AND local AND entries + lines > 0"
 
 func (d *database) localStats(ctx context.Context) (all []localretry.Stats, err error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// queueFindWaits adds a query to the batch that updates d.hasWaits. A migration can add the table at
-// any time, and a failover can undo that.
+// queueFindWaits adds a query to the batch that sets d.hasWaits to whether the table of waits exists. A
+// migration can add the table at any time, and a failover can undo that.
 func (d *database) queueFindWaits(b *pgx.Batch) {
 	var exists bool
 	queueEach(b, "SELECT to_regclass('longshore.waits') IS NOT NULL", nil, []any{&exists}, func() { d.hasWaits.Store(exists) })
@@ -39,8 +39,8 @@ func appendAwaits(row []any, to core.Destination) []any {
 	return append(row, awaitsID(to), []byte(to.Endpoint), []byte(to.Name))
 }
 
-// statsWithWaits returns a row for each destination that a subscription's entries await, or one row if
-// there is none. It seeks a ready entry newest first, because claims leave dead rows at the oldest end.
+// statsWithWaits returns a row for each destination that a subscription's entries await, or one row if there
+// is none. It looks for a ready entry starting with the newest, because claims leave dead rows among the oldest.
 const statsWithWaits = `
 WITH q AS MATERIALIZED (
 	SELECT *, (SELECT due FROM longshore.entries WHERE queue = q.id AND local AND awaits IS NULL AND ` + isClaimable + ` ORDER BY due + 0 LIMIT 1) AS due

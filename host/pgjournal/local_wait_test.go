@@ -22,7 +22,7 @@ const versionWithoutWaits = 7
 
 var uplink = core.Destination{Endpoint: "uplink", Name: "readings"}
 
-// awaitingUplink is like retries, but the entries wait for the destination uplink to accept publishes.
+// awaitingUplink is like the function retries, but the entries wait until the destination uplink accepts publishes.
 func awaitingUplink(orderKeys ...string) localretry.Batch {
 	b := retries(orderKeys...)
 	for i := range b.Add {
@@ -136,7 +136,7 @@ func TestImportKeepsWhatEntriesAwait(t *testing.T) {
 	wantUplinkWait(t, j, 2, true)
 }
 
-// entriesRead runs a statement, and returns how many rows it read from the entries and their indexes.
+// entriesRead runs a statement, and returns how many rows it read from the entries table and that table's indexes.
 func entriesRead(t *testing.T, j *Journal, statement string, args ...any) int {
 	const count = `SELECT sum(pg_stat_get_xact_tuples_returned(oid))::bigint FROM pg_class
 		WHERE relnamespace = 'longshore'::regnamespace AND relname LIKE 'entries%'`

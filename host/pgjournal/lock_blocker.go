@@ -21,8 +21,8 @@ type blocker struct {
 	transaction string // the holder's virtual transaction ID
 }
 
-// findBlocker returns the lock that blocks the largest number of the replica's transactions, or nil. It
-// also reports whether the holder of the previously found lock, earlier, has ended. earlier may be nil.
+// findBlocker returns the lock that blocks the most of the replica's transactions, or nil. The argument earlier is
+// the result of the previous call, or nil. findBlocker also reports whether that lock's holder has ended.
 func (d *database) findBlocker(ctx context.Context, view *shared.View, earlier *blocker) (found *blocker, released bool, err error) {
 	var (
 		row blockerRow
@@ -96,12 +96,12 @@ type blockerRow struct {
 	waiting int
 	kind    string // pg_locks.locktype
 	tables  string
-	key     string // of an advisory lock
+	key     string // the key, if the lock is an advisory lock
 
 	pid                      int
 	transaction, preparedID  string
 	replica                  int64  // the replica whose transaction holds the lock, or 0
-	user, application, state string // the state of another role's session is hidden
+	user, application, state string // the holder's session; PostgreSQL hides the state if it has another role
 }
 
 func (r *blockerRow) lock() string {

@@ -22,8 +22,8 @@ const (
 	forgetLockAfter = 30 * time.Second
 )
 
-// lockWatch finds out whose lock holds up this replica. It asks the server only while a transaction
-// is slow, or a lock that it has found may still be held.
+// lockWatch finds out who holds a lock that blocks this replica. It queries the server only while a
+// transaction is slow, or while a lock that it found earlier may still be held.
 type lockWatch struct {
 	reportAfter time.Duration
 	reported    atomic.Pointer[shared.LockWait]
@@ -31,7 +31,7 @@ type lockWatch struct {
 	mu    sync.Mutex
 	began map[txTag]time.Time // when each open transaction began
 
-	// Only the maintenance loop uses these.
+	// The blocking lock that was last found, and when. Only the maintenance loop uses these, so they need no mutex.
 	found   *blocker
 	foundAt time.Time
 }

@@ -61,7 +61,7 @@ func runInInbox(t *testing.T, j *Journal, mark, statement string) {
 	})
 }
 
-// expectBlocker waits until findBlocker's result, formatted as "waiting: lock: holder", matches the regexp want.
+// expectBlocker waits until the regexp want matches findBlocker's result, formatted as "waiting: lock: holder".
 func expectBlocker(t *testing.T, j *Journal, want string) {
 	t.Helper()
 	var got string

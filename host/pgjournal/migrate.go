@@ -94,7 +94,7 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 	case err != nil || version >= len(migrations):
 	case migrate:
 		_, err = d.migrate(ctx)
-		// Another role may own the tables, or a transaction may lock them. Check reports the missing steps.
+		// The migration can fail if another role owns the tables or has locked them. Go on: Check reports the missing steps.
 		if version >= minSchema && (isDenied(err) || isLockTimeout(err)) {
 			err = nil
 		}
@@ -195,7 +195,8 @@ func (d *database) migrate(ctx context.Context) (from int, err error) {
 	return from, err
 }
 
-// hasTable reports whether the schema has a table, which a migration can add at any time. seen remembers that it does.
+// hasTable reports whether the schema has a table, which a migration can add at any time. It caches a
+// positive result in the given flag.
 func (d *database) hasTable(ctx context.Context, name string, seen *atomic.Bool) (exists bool, err error) {
 	if seen.Load() {
 		return true, nil

@@ -111,8 +111,8 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	if !due.IsZero() {
 		nanos = d.toDBNanos(due)
 	}
-	// Store a random dedup token in the otherwise unused Endpoint field, where older relays ignore it.
-	// They must not send it, because their NATS plugin can mistake a refused message for a duplicate.
+	// Store a random dedup token in the otherwise unused Endpoint field, where older releases ignore it. Older
+	// releases must not send the token, because their NATS plugin can mistake a refused message for a duplicate.
 	withToken := *c
 	withToken.Endpoint = rand.Text()
 	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, &withToken)}

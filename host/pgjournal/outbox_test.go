@@ -25,7 +25,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// commit publishes in one transaction, without a host. Each message is "destination:payload".
+// commit writes messages to the outbox in one transaction, without a host. Each has the form "destination:payload".
 func commit(t *testing.T, j *Journal, messages ...string) {
 	t.Helper()
 	succeed(t, pgx.BeginFunc(t.Context(), j.db.inbox.Pool, func(tx pgx.Tx) (err error) {
@@ -93,7 +93,7 @@ func TestOutboxKeepsOrderThroughFailuresAndKeepsIDs(t *testing.T) {
 	}
 	n.broker.FailPublishes("events", hosttest.Unavailable, 3)
 	n.start(nil).awaitPublished("events", want...)
-	for i := range want { // there are more destinations than one outbox read returns
+	for i := range want { // this test has more destinations than the relay reads from the outbox at once
 		n.awaitPublished(fmt.Sprint("device/", i), "x")
 	}
 

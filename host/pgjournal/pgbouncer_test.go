@@ -113,7 +113,7 @@ func TestEverythingWorksThroughPgBouncer(t *testing.T) {
 		})
 	})
 
-	// Without the setting, the outbox fails as soon as PgBouncer switches connections.
+	// Without bouncerSetting, writing to the outbox fails as soon as PgBouncer switches server connections.
 	waittest.Until(t, "a transaction of the pool with the defaults to fail", func() bool {
 		tx, beginErr := defaults.Begin(ctx)
 		check(beginErr)

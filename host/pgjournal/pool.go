@@ -30,7 +30,7 @@ const (
 type pool struct {
 	*pgxpool.Pool
 	sockets  sockets
-	makeRoom func() // called by use when the server has too many connections
+	makeRoom func() // frees connections when the server is at its connection limit
 }
 
 // rowFunc adapts a function to pgx.Row.
@@ -99,7 +99,7 @@ func (p *pool) ping(ctx context.Context) error {
 	return p.use(ctx, func(conn *pgx.Conn) error { return conn.Ping(ctx) })
 }
 
-// check returns err, or errUnconfirmed if a commit on conn was not confirmed by the standby.
+// check returns err, or errUnconfirmed if the standby did not confirm a commit on conn.
 func (p *pool) check(conn *pgx.Conn, err error) error {
 	if takeCancelledWait(conn.PgConn()) && err == nil {
 		return errUnconfirmed

@@ -35,7 +35,7 @@ const (
 type position struct {
 	mu sync.Mutex
 	progress
-	rewinds int // counts rewinds and resets, so that the results of earlier queries can be ignored
+	rewinds int // the number of rewinds and resets, used to ignore the results of queries made before one
 }
 
 // progress holds the fields of a position that reset clears.
@@ -43,12 +43,12 @@ type progress struct {
 	epoch    outboxEpoch
 	id       int64
 	floors   map[laneID]int64
-	complete bool // the latest scan reached the end of the outbox
+	complete bool // true if the latest scan reached the end of the outbox
 
 	drawn     int64             // the highest allocated outbox ID at the latest scan
-	stepped   int64             // the highest allocated outbox ID when step last ran
-	steppedAt time.Time         // when step last ran
-	settled   int64             // IDs up to here are committed, rolled back, or held by a writer older than passAfter
+	stepped   int64             // the highest allocated outbox ID when the method step last ran
+	steppedAt time.Time         // when the method step last ran
+	settled   int64             // every ID up to this one is committed, rolled back, or in a transaction older than passAfter
 	writers   map[string]writer // the open transactions that write to the outbox, by virtual transaction ID
 }
 
@@ -59,7 +59,7 @@ type laneID struct {
 
 // writer is a transaction that has locked the outbox for writing.
 type writer struct {
-	floor int64 // all IDs that it inserts are higher than this
+	floor int64 // a lower bound: every ID that the transaction inserts is higher
 	since time.Time
 }
 
@@ -67,7 +67,7 @@ type writer struct {
 type mark struct {
 	epoch   outboxEpoch // zero if the query starts at the lowest ID
 	id      int64
-	lanes   []laneID // sorted
+	lanes   []laneID // the ordered message groups that the query covers, sorted
 	floors  []int64
 	passed  map[string]writer
 	rewinds int
@@ -119,8 +119,8 @@ func (p *position) markOf(lanes []laneID) mark {
 	return m
 }
 
-// raise records where each lane (ordered message group) now starts, after a query that used m. firsts has
-// each lane's lowest message ID, or 0 if the lane is empty.
+// raise records where each lane (ordered message group) now starts, after a query that used the snapshot m.
+// firsts maps each lane to its lowest message ID, or to 0 if the lane is empty.
 func (p *position) raise(m mark, firsts map[laneID]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,7 +131,7 @@ func (p *position) raise(m mark, firsts map[laneID]int64) {
 		floor, listed := p.floors[l]
 		switch {
 		case !listed:
-		case first == 0 && m.id == p.id: // only if the position has not moved, or there may be a newer message
+		case first == 0 && m.id == p.id: // drop an empty lane, unless the position has moved and the lane may have a newer message
 			delete(p.floors, l)
 		default:
 			p.floors[l] = max(floor, min(cmp.Or(first, math.MaxInt64)-1, m.id))
@@ -172,7 +172,7 @@ func (p *position) advance(r scanRequest, o observation, page arrivals) (next sc
 			p.floors[l] = p.id
 		}
 	}
-	if r.after == p.id { // a later page must not advance the position: earlier pages may have missed commits
+	if r.after == p.id { // only a scan's first page may advance the position, because rows may commit between pages
 		p.id = max(p.id, min(p.settled, page.end))
 	}
 	next.after, p.complete = page.end, page.end == math.MaxInt64
@@ -210,7 +210,7 @@ func (p *position) rewind(id int64) {
 	}
 }
 
-// holds reports whether a query that used m is sure to have missed no message. o must be read after the query.
+// holds reports whether a query that used the snapshot m missed no message. Read o after that query.
 func (m *mark) holds(o observation) bool {
 	for name := range m.passed {
 		if !o.writers[name] {
@@ -220,8 +220,8 @@ func (m *mark) holds(o observation) bool {
 	return m.id == 0 || m.epoch == o.epoch && m.id <= o.drawn
 }
 
-// retreat lowers m's IDs, to repeat a query that may have missed messages. It goes back far enough for all
-// open transactions that m had skipped, so a query is repeated at most twice however many of them end.
+// retreat lowers m's IDs, so that a query that may have missed messages can be repeated. It goes back to before
+// every open transaction that m had skipped. A query is thus repeated at most twice, however many of them end.
 func (m *mark) retreat() {
 	if len(m.passed) == 0 {
 		m.id = 0

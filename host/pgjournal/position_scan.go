@@ -17,7 +17,7 @@ import (
 const (
 	// arrivalsPage is how many messages one request of a scan reads.
 	arrivalsPage = 10_000
-	// followTimeout leaves time to go through tens of millions of deleted rows after a reset.
+	// followTimeout limits a background scan. It leaves time to skip tens of millions of deleted rows after a reset.
 	followTimeout = 30 * time.Second
 	// A full read of the outbox runs every auditInterval, or after auditRest times the previous read's
 	// duration if that is longer.
@@ -34,35 +34,35 @@ WHERE has_sequence_privilege(ids, 'SELECT') AND has_sequence_privilege(moves, 'S
 
 const outboxCachesIDs = "EXISTS (SELECT FROM pg_sequence WHERE seqrelid = to_regclass('longshore.outbox_id_seq') AND seqcache > 1)"
 
-// readWriters lists the transactions that may still add to the outbox, including prepared ones.
-// An insert locks the table before it allocates a row ID, but may get its transaction ID only later. A
-// commit is visible before its locks are released, so once there is a transaction ID, the snapshot decides.
+// readWriters lists the transactions that may still add to the outbox, including prepared ones. It uses table
+// locks, because an insert locks the table before it allocates a row ID, but may get its transaction ID only later.
+// If there is a transaction ID, it checks the snapshot instead, because locks outlast the visible commit.
 const readWriters = `SELECT virtualtransaction FROM pg_locks, pg_current_snapshot() s
 WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' OR mode = 'RowExclusiveLock' AND relation = 'longshore.outbox'::regclass
 	AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 GROUP BY 1 HAVING count(relation) > 0 AND bool_or(age(transactionid) <= age(pg_snapshot_xmax(s)::xid)
 	OR transactionid IN (SELECT pg_snapshot_xip(pg_current_snapshot())::xid)) IS NOT FALSE`
 
-// arrivalsAfter selects the messages of the service $1 after the ID $2, through the index outbox_arrivals.
+// arrivalsAfter is SQL that selects the messages of service $1 with an ID > $2. It uses the index outbox_arrivals.
 const arrivalsAfter = "FROM longshore.outbox WHERE service || '' = $1 AND id + 0 > $2 ORDER BY id + 0"
 
 const readArrivals = "SELECT endpoint, lane, count(*), max(id) FROM (SELECT endpoint, lane, id " + arrivalsAfter + " LIMIT $3) page GROUP BY 1, 2"
 
-// outboxEpoch identifies a period in which no outbox row can appear below the position. Rows appear there
-// when an operator moves them, and when a failover undoes their deletion.
+// outboxEpoch identifies a period in which no outbox row can appear below the relay's read position. Rows
+// appear there when an operator moves them, and when a failover undoes their deletion.
 type outboxEpoch struct{ serverStarted, moves int64 }
 
 // observation is the state of the outbox's ID sequence and open writers, as read from the database.
 type observation struct {
 	epoch   outboxEpoch     // zero if readCounters returned no row
 	drawn   int64           // the highest allocated ID
-	writers map[string]bool // by virtual transaction ID
+	writers map[string]bool // the open transactions that write to the outbox, by virtual transaction ID
 }
 
 type scanRequest struct {
-	step    bool  // also list the open transactions that write to the outbox
-	list    bool  // also read a page of new messages
-	after   int64 // the ID after which that page starts
+	step    bool  // if true, also list the open transactions that write to the outbox
+	list    bool  // if true, also read a page of new messages
+	after   int64 // the page of new messages starts after this ID
 	rewinds int
 }
 
@@ -78,10 +78,10 @@ type outboxScanner struct {
 	position
 	scanLock   contextMutex
 	scans      atomic.Int64 // the number of scans started
-	overlooked atomic.Int64 // counts the messages that audit found and normal reads had missed
+	overlooked atomic.Int64 // the number of messages that normal reads missed and the method audit found
 }
 
-// observe adds the statements that fill o to a batch.
+// observe adds statements to a batch. They read the outbox's ID sequence, and optionally its open writers, into o.
 func observe(b *pgx.Batch, o *observation, writers bool) {
 	queueEach(b, readCounters, nil, []any{&o.epoch.serverStarted, &o.epoch.moves, &o.drawn}, func() {})
 	if !writers {
@@ -144,8 +144,8 @@ func (s *outboxScanner) readArrivals(b *pgx.Batch, after int64, page *arrivals) 
 	})
 }
 
-// follow keeps the position current, also on a replica that only counts messages. It ignores
-// failures, because the heartbeat reports a failing database.
+// follow keeps the outbox read position current, even on a replica that publishes nothing and only counts
+// messages. It ignores failures, because the heartbeat reports a failing database.
 func (s *outboxScanner) follow(life context.Context) {
 	nextAudit := time.Now().Add(auditInterval)
 	for again := true; again; again = backoff.Sleep(life, heartbeatInterval) {
@@ -159,7 +159,7 @@ func (s *outboxScanner) follow(life context.Context) {
 	}
 }
 
-// markedLanes is a SQL relation l with each of mark.lanes and the ID after which to read it. See markArgs.
+// markedLanes is a SQL relation with alias l. Each row has a lane from mark.lanes, and the ID to read it after.
 const markedLanes = "unnest($3::bytea[], $4::bigint[], $5::bigint[]) l (endpoint, lane, floor)"
 
 // inMarkedLane selects the remaining messages of the lane l from markedLanes, up to the ID $2.
@@ -190,7 +190,7 @@ func (s *outboxScanner) prune(ctx context.Context) error {
 	return nil
 }
 
-// count adds a query for the number of messages of each endpoint to a batch, up to maxOutboxCount in all.
+// count adds a query to a batch that counts each endpoint's outbox messages, up to maxOutboxCount in total.
 func (s *outboxScanner) count(b *pgx.Batch, into map[string]int) {
 	messages := "SELECT endpoint FROM longshore.outbox WHERE service = $1 ORDER BY endpoint LIMIT $2"
 	args := []any{s.db.service, maxOutboxCount}

@@ -32,9 +32,9 @@ import (
 
 var interleavings = flag.Int("interleavings", 12, "how many seeds TestPositionMissesNothingInAnyInterleaving runs")
 
-// pauseInserts installs a trigger that blocks an outbox insert after it has taken its row ID, for as long as
-// another session holds the advisory lock numbered with the inserter's PID. At that point the insert has no
-// transaction ID yet, unless the sequence wrote to the WAL.
+// pauseInserts installs a trigger that can block an outbox insert just after it has taken its row ID. To block
+// the insert, another session holds the advisory lock whose key is the inserting session's PID. At that point
+// the insert has no transaction ID yet, unless the sequence wrote to the WAL.
 const pauseInserts = `CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	PERFORM pg_advisory_lock(pg_backend_pid()), pg_advisory_unlock(pg_backend_pid());
 	RETURN new;
@@ -47,9 +47,9 @@ type interleaving struct {
 	rng     *rand.Rand
 	control *pgx.Conn
 	relay   *Journal
-	old     *Journal // reads the whole outbox each time, as releases with schema version 3 do
-	mark    *mark    // a snapshot of the relay's read position, for its next read
-	raise   func()   // applies the query result that raiseLate has held back
+	old     *Journal // a journal that reads the whole outbox each time, as releases with schema version 3 do
+	mark    *mark    // a snapshot of the relay's read position, used for the relay's next read
+	raise   func()   // applies the query result that raiseLate saved in its previous call
 	counts  map[string]int
 }
 
@@ -316,7 +316,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 		SELECT 'shop', 'bus', CASE WHEN i %% 2 = 0 THEN %d ELSE i END, repeat('x', 50)::bytea FROM generate_series(1, %d) i;
 		DELETE FROM longshore.outbox WHERE id > 3`, hash("events"), deleted))
 	outbox := n.journal.replica.outbox
-	// If the big insert was slow, the relay's read position has passed it, and rewinds once after its commit.
+	// If the big insert was slow, the relay may have skipped its rows. The relay then rewinds once after the commit.
 	waittest.Until(t, "the position has passed them after their commit", func() bool {
 		m := outbox.mark(everyLane)
 		return m.id > deleted && len(m.passed) == 1 && outbox.isComplete()

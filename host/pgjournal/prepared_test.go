@@ -44,7 +44,7 @@ func TestPreparedStatementsOfAHandlerCostNoAttempt(t *testing.T) {
 	for i, payload := range []string{"a", "b", "c", "d"} {
 		n.broker.Handled(t, "orders", identified(fmt.Sprint(i), payload))
 	}
-	seen.await(t, "a:2", "b:3", "c:0", "d:2") // each count includes the inbox's own two statements, until DEALLOCATE
+	seen.await(t, "a:2", "b:3", "c:0", "d:2") // payload:prepared statements used; the inbox itself uses two, until DEALLOCATE
 	wantLedger(t, pool, "a b c d")
 }
 

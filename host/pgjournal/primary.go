@@ -38,7 +38,7 @@ type serverAddress struct {
 	ip   string
 }
 
-// configure prepares the configuration of one connection.
+// configure changes one connection's configuration so that it tries the last known primary first.
 func (f *primaryFinder) configure(c *pgconn.Config) {
 	last := cmp.Or(f.last.Load(), new(serverAddress))
 	hosts := append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
@@ -62,8 +62,8 @@ func (f *primaryFinder) configure(c *pgconn.Config) {
 	})
 }
 
-// remember records the host that has the remote address as the last known primary. With a Unix socket
-// or a tunnel, no host matches.
+// remember finds the URL's host that resolves to the connection's remote address, and records it as the last
+// known primary. With a Unix socket or a tunnel, no host matches.
 func (f *primaryFinder) remember(remote net.Addr, hosts []*pgconn.FallbackConfig, resolved map[string][]string) {
 	tcp, ok := remote.(*net.TCPAddr)
 	if !ok {
@@ -77,7 +77,7 @@ func (f *primaryFinder) remember(remote net.Addr, hosts []*pgconn.FallbackConfig
 	}
 }
 
-// address returns the host and port of the last known primary, or else the first ones of c.
+// address returns the host and port of the last known primary. If none is known, it returns the first host in c.
 func (f *primaryFinder) address(c *pgconn.Config) string {
 	last := cmp.Or(f.last.Load(), &serverAddress{host: c.Host, port: c.Port})
 	return net.JoinHostPort(last.host, strconv.Itoa(int(last.port)))
@@ -104,7 +104,7 @@ func refuseStandby(ctx context.Context, conn *pgconn.PgConn) error {
 
 type connectHook = func(context.Context, *pgconn.PgConn) error
 
-// inSequence returns a hook that calls those that are not nil, until one fails.
+// inSequence returns a hook that calls the given hooks in order, until one fails. It skips nil hooks.
 func inSequence(hooks ...connectHook) connectHook {
 	return func(ctx context.Context, conn *pgconn.PgConn) error {
 		for _, hook := range hooks {
@@ -119,7 +119,7 @@ func inSequence(hooks ...connectHook) connectHook {
 	}
 }
 
-// moveToFront returns a copy of all that starts with the matching elements.
+// moveToFront returns a copy of the slice in which the matching elements come first.
 func moveToFront[T any](all []T, matches func(T) bool) []T {
 	var front, back []T
 	for _, v := range all {

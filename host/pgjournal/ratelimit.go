@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// refilledSQL is a bucket's balance at the time now. The clock can go back, as in a failover.
+// refilledSQL computes a token bucket's current balance. It allows for a clock that goes back, as in a failover.
 const refilledSQL = "least($4, b.tokens + $3 * greatest(extract(epoch FROM now - b.updated)::float8, 0))"
 
-// takeTokensSQL reads the clock after it has locked the row.
+// takeTokensSQL takes tokens from a rate limit's bucket. It reads the clock only after it has locked the row.
 const takeTokensSQL = `
 	INSERT INTO longshore.rate_limits AS b VALUES ($1, $2, $4::float8 - $5, clock_timestamp())
 	ON CONFLICT (service, name) DO UPDATE
@@ -28,7 +28,7 @@ func (s sharedStore) TakeTokens(ctx context.Context, bucket shared.Bucket, n int
 	args := []any{d.service, bucket.Name, bucket.PerSecond, bucket.Burst, n, bucket.MinBalance()}
 	err = d.bucketLock.with(ctx, func() error {
 		return d.transact(ctx, 0, func(b *pgx.Batch) {
-			b.Queue(asyncCommit) // a crash forgets only the latest reservations
+			b.Queue(asyncCommit) // a database crash would lose only the latest token reservations
 			queueEach(b, takeTokensSQL, args, []any{&balance}, func() { taken = true })
 		})
 	})

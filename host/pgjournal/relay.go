@@ -32,8 +32,8 @@ const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + pgclient.Se
 
 const aboveFloor = "FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane AND id > l.floor ORDER BY id"
 
-// readNextLanes reads up to $7 outbox lanes after $5 that are not in $6, each from its lowest ID. It skips
-// from lane to lane in the index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses
+// readNextLanes reads up to $7 lanes (ordered groups of outbox messages) after lane $5, except those in $6. It
+// skips from lane to lane in the index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses
 // a hash table, which matters when thousands of lanes are failing.
 const readNextLanes = `
 WITH RECURSIVE lanes (lane) AS (
@@ -45,7 +45,7 @@ WITH RECURSIVE lanes (lane) AS (
 SELECT ` + outgoingColumns + `
 FROM (SELECT lane, 0 AS floor FROM lanes WHERE lane > $5 AND lane NOT IN (SELECT unnest((SELECT $6::bigint[]))) LIMIT $7) l` + firstMessages
 
-// readGivenLanes reads the first $7 non-empty outbox lanes in $5. $6 has the ID after which to read each.
+// readGivenLanes reads the first $7 non-empty outbox lanes in the array $5. It reads each after its ID in $6.
 const readGivenLanes = "SELECT " + outgoingColumns + ` FROM (
 	SELECT lane, floor FROM unnest($5::bigint[], $6::bigint[]) WITH ORDINALITY l (lane, floor, place)
 	WHERE (SELECT id ` + aboveFloor + ` LIMIT 1) IS NOT NULL ORDER BY place LIMIT $7
@@ -74,7 +74,7 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 // nextLanes reads up to n lanes (ordered groups of outbox messages) after cursor, skipping those in busy.
 func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int64, busy []int64, n int) (lanes [][]stored.Outgoing, err error) {
 	outbox := s.j.replica.outbox
-	if outbox.isComplete() { // if the position is incomplete, leave the scan to the background goroutine
+	if outbox.isComplete() { // if the last scan did not reach the end, leave scanning to the background goroutine
 		if err := outbox.scan(ctx); err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes
 	return s.readMarked(ctx, s.j.replica.outbox.markLanes(ids), len(lanes))
 }
 
-// readMarked reads outbox messages from the first n of m.lanes that have any. All must belong to one endpoint.
+// readMarked reads outbox messages from the first n non-empty lanes in m.lanes, which must share one endpoint.
 func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.Outgoing, error) {
 	if len(m.lanes) == 0 {
 		return nil, nil
@@ -118,7 +118,7 @@ func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.
 		if err := outbox.transact(ctx, func(b *pgx.Batch) {
 			s.j.db.readLanes(b, m.lanes[0].endpoint, &lanes, readGivenLanes, numbers, m.floors, n)
 			observe(b, &o, len(m.passed) > 0)
-			b.Queue(awaitStandby) // see awaitOutboxOnStandby
+			b.Queue(awaitStandby) // do not publish messages whose transaction a failover could still undo
 		}); err != nil {
 			return nil, err
 		}
@@ -130,8 +130,8 @@ func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.
 	}
 }
 
-// firstIDs returns the lowest message ID for each lane in asked that a read limited to n lanes has reached. An
-// empty lane gets 0.
+// firstIDs returns the lowest message ID of each requested lane, or 0 for an empty lane. It omits the lanes that
+// the read did not reach because it stopped after n lanes.
 func firstIDs(asked []laneID, found [][]stored.Outgoing, n int) map[laneID]int64 {
 	firsts := make(map[laneID]int64)
 	for _, l := range asked {
@@ -145,7 +145,8 @@ func firstIDs(asked []laneID, found [][]stored.Outgoing, n int) map[laneID]int64
 	return firsts
 }
 
-// readLanes adds a query that ends in firstMessages to a batch. selection holds its parameters from $5.
+// readLanes adds a query to a batch that reads outbox messages, grouped by lane (ordered message group). The query
+// must end in firstMessages, which takes the parameters $1 to $4. selection supplies the parameters from $5 on.
 func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]stored.Outgoing, query string, selection ...any) {
 	var (
 		lane, id int64
@@ -166,15 +167,15 @@ func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]stored.Out
 	})
 }
 
-// decodeOutgoing decodes an outbox row. A damaged message gets its raw bytes as the
-// payload and a due time that never comes, so it stays parked.
+// decodeOutgoing decodes an outbox row. For a damaged message, it uses the raw bytes as the payload and sets
+// a due time that never comes, so that the message stays parked.
 func (d *database) decodeOutgoing(message []byte, due *int64) stored.Outgoing {
 	c, err := stored.DecodeCopy(message)
 	if err != nil {
 		return stored.Outgoing{Copy: host.Copy{Message: core.Message{Payload: message}}, Due: time.Unix(0, math.MaxInt64), Reason: err.Error()}
 	}
 	o := stored.Outgoing{Copy: c}
-	o.Token, o.Copy.Endpoint = c.Endpoint, "" // see outboxRow
+	o.Token, o.Copy.Endpoint = c.Endpoint, "" // outboxRow stored the dedup token in the Endpoint field
 	o.Copy.Message.Name = c.To.Name
 	if due != nil {
 		o.Due = d.fromDBNanos(*due)

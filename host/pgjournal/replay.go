@@ -147,8 +147,8 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 	return err
 }
 
-// readUnderLatestServer returns the database server's start time when the last of the letters was read,
-// or 0 if unknown. It also returns the letters' IDs, without those read under a different start time.
+// readUnderLatestServer returns the IDs of the given letters, except those that were read before a database
+// restart or failover. It also returns the server's start time when the last letter was read, or 0 if unknown.
 func (j *Journal) readUnderLatestServer(letters []string) (ids []int64, server int64) {
 	var kept []string
 	for _, id := range slices.Backward(letters) {

@@ -17,15 +17,14 @@ import (
 const (
 	heartbeatInterval = time.Second
 	heartbeatTimeout  = 4 * time.Second
-	// takeoverAfter is how long a replica may miss heartbeats before others release its
-	// claims. Including their next heartbeat and claim, its work moves within 15 s.
+	// takeoverAfter is how long a replica may miss heartbeats before others release its claims. With the time
+	// for the next heartbeat and claim, another replica has the work within 15 s.
 	takeoverAfter = 10 * time.Second
-	// leaseMargin is a safety margin. A replica whose heartbeats fail starts no more
-	// claimed work this long before a takeover is possible.
+	// leaseMargin is a safety margin. If a replica's heartbeats fail, it stops starting claimed work this long
+	// before another replica could take over.
 	leaseMargin = 2 * time.Second
-	// reconnectGrace is how long a replica waits after its own failed heartbeat before
-	// it takes over from others. It gives them time to reconnect after a database
-	// outage.
+	// reconnectGrace is how long a replica waits, after one of its own heartbeats fails, before it takes over
+	// from others. The delay gives the other replicas time to reconnect after a database outage.
 	reconnectGrace = 3 * time.Second
 )
 
@@ -42,13 +41,13 @@ type replica struct {
 	routines  sync.WaitGroup
 	leaveOnce sync.Once
 	leaveErr  error
-	stable    atomic.Bool // no heartbeat has failed within reconnectGrace
+	stable    atomic.Bool // true if no heartbeat has failed within reconnectGrace
 
 	heartbeatLock contextMutex // held during a heartbeat; guards the fields below
 	member        shared.Member
 	started       time.Time
 	lastFailureAt time.Time // when a heartbeat last failed
-	serverStarted time.Time // identifies the server of the last successful heartbeat
+	serverStarted time.Time // the database server's start time at the last successful heartbeat
 	loopsStarted  bool
 	sources       recordCache
 }

@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// upsertScheduled takes its parameters from scheduledRow.
+	// upsertScheduled stores or replaces a named message. scheduledRow returns its parameters.
 	upsertScheduled = `INSERT INTO longshore.scheduled (service, name, endpoint, due, size, body) VALUES ($1, $2, $3, $4, $5, $6)
 		ON CONFLICT (service, name) DO UPDATE SET endpoint = excluded.endpoint, due = excluded.due, size = excluded.size, body = excluded.body`
 	cancelScheduled = "SELECT longshore.cancel_scheduled($1, $2)"
 
-	// briefLockWait keeps a name that an application has locked from holding up the other names.
+	// briefLockWait sets a short lock timeout, so that one message locked by the application cannot delay the others.
 	briefLockWait = "SELECT set_config('lock_timeout', '20ms', true)"
 	// gentleScans keeps a full-table count from using more than one processor.
 	gentleScans = "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"
 )
 
-// claimScheduled moves due messages to the entries, and returns their IDs there. Its parameters are
-// the service, the replica, the endpoint, its queue, the time, the end of the lease and the two limits.
+// claimScheduled moves due named messages to the entries table, and returns their new IDs. Its parameters are the
+// service, replica, endpoint, queue ID, current time, end of the lease, and the limits in messages and bytes.
 var claimScheduled = `WITH queue AS (
 	INSERT INTO longshore.queues (service, id, local, endpoint, subscription) VALUES ($1, $4, false, $3, '') ON CONFLICT DO NOTHING
 ), taken AS (
@@ -108,7 +108,7 @@ func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[str
 	return next, d.wrapError(err)
 }
 
-// eachScheduled is like eachRow, for a query that finds nothing unless the schema has named messages.
+// eachScheduled is like eachRow, for a query on the scheduled table. It does nothing if that table is missing.
 func (d *database) eachScheduled(ctx context.Context, query string, args, dest []any, next func()) error {
 	if exists, err := d.hasSchedule(ctx); !exists {
 		return err
@@ -116,7 +116,7 @@ func (d *database) eachScheduled(ctx context.Context, query string, args, dest [
 	return d.eachRow(ctx, query, args, dest, next)
 }
 
-// Claim commits durably. If a crash undid the claim, a cancel could succeed for a published message.
+// Claim commits durably. If a crash undid the claim, an already published message could still be cancelled.
 func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.j.db
 	rows, err := s.j.claimEntries(ctx, durably, claimScheduled, func(owner int64) []any {
@@ -125,8 +125,8 @@ func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.J
 	return copiesOf(rows), err
 }
 
-// Count leaves the plan to PostgreSQL, because an index scan of rows that vacuum has not seen is far
-// slower than a sequential one.
+// Count does not force an index scan, because that is far slower than a sequential scan for rows that have
+// not been vacuumed yet.
 func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 	var (
 		d        = s.j.db
@@ -147,7 +147,7 @@ func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 	return counts, d.wrapError(err)
 }
 
-// hasSchedule reports whether the schema has named messages.
+// hasSchedule reports whether the schema has the table for messages that are scheduled by name.
 func (d *database) hasSchedule(ctx context.Context) (bool, error) {
 	return d.hasTable(ctx, "scheduled", &d.scheduleSeen)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// scheduleTx schedules a message to "later", whose payload is its name.
+// scheduleTx schedules a message for the destination "later". name is both its schedule name and its payload.
 func scheduleTx(ctx context.Context, tx host.Tx, name string, delay time.Duration) error {
 	return host.PublishTx(ctx, tx, core.Destination{Endpoint: "bus", Name: "later"}, []byte(name), host.WithScheduleName(name), host.WithDelay(delay))
 }
@@ -154,7 +154,7 @@ func TestScheduleNamesAskForTheMigrationAndWorkAsSoonAsItHasRun(t *testing.T) {
 func TestSendAtIsNotEarlyOnceASlowClockIsCorrected(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), newPool(t)
-	j := open(t, pool, "shop") // without a host, so no heartbeat measures the clock again
+	j := open(t, pool, "shop") // no host runs, so no heartbeat measures the clock offset again
 	j.db.skew.Store(int64(-10 * time.Minute))
 	at, to := time.Now().Add(5*time.Minute), core.Destination{Endpoint: "bus", Name: "later"}
 	succeed(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {

@@ -55,7 +55,7 @@ func newNodeOn(t *testing.T, j *Journal, opts ...host.Option) *node {
 	return n
 }
 
-// start runs the node, with a handler for "orders" unless that is nil.
+// start runs the node. If handler is not nil, start first registers it for "orders".
 func (n *node) start(handler host.Handler[[]byte], rules ...host.Rule) *node {
 	n.t.Helper()
 	if handler != nil {

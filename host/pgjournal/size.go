@@ -12,23 +12,23 @@ import (
 
 const (
 	sizeInterval = 30 * time.Second
-	// maxSizedTables bounds the series of the metric, in case others add tables to the schema.
+	// maxSizedTables limits how many tables the size metric reports, in case other programs add tables to the schema.
 	maxSizedTables = 32
 
-	// The rate of inbox marks is averaged over at most rateWindow and maxCountedMarks, so that the query
+	// The rate of new inbox rows is averaged over at most rateWindow and maxCountedMarks rows, so that the query
 	// stays cheap. minRateWindow keeps a short burst from counting as a high rate.
 	rateWindow      = 10 * time.Minute
 	minRateWindow   = time.Minute
 	maxCountedMarks = 50_000
 )
 
-// tableSizes has the bytes that each table of the schema takes, with its indexes.
+// tableSizes holds the size in bytes of each table in the schema, including its indexes.
 type tableSizes struct {
 	bytes atomic.Pointer[map[string]int64]
-	tried time.Time // only the maintenance loop uses it
+	tried time.Time // when measureTables last tried to read the sizes; only the maintenance loop uses it
 }
 
-// latest returns nil until the tables have been measured. The result must not be modified.
+// latest returns the sizes by table name, or nil before the first measurement. The result must not be modified.
 func (s *tableSizes) latest() map[string]int64 {
 	if bytes := s.bytes.Load(); bytes != nil {
 		return *bytes
@@ -59,9 +59,9 @@ func (d *database) measureTables(ctx context.Context) {
 	}
 }
 
-// countRecentMarks counts the inbox marks that were recently written with the retention $2. They expire
-// just before now() + $2. So do some older marks with a longer retention. To correct for those, it
-// subtracts the marks that expire in an equal span just after that time.
+// countRecentMarks counts the inbox rows that were recently written with the retention $2. Those rows expire just
+// before now() + $2, but so do some older rows with a longer retention. To correct for the older rows, the query
+// subtracts the rows that expire in an equal span just after that time.
 const countRecentMarks = `
 WITH recent AS (
 	SELECT count(*) AS marks, now() + $2::interval - min(expires) AS span FROM (

@@ -51,7 +51,7 @@ func TestMarkRateTellsRetentionsAndServicesApart(t *testing.T) {
 	const day = 24 * time.Hour
 	ctx, pool := t.Context(), newPool(t)
 	meter := open(t, pool, "shop").Admin().(operator.Replicated)
-	// write inserts inbox rows as if a service had been writing perSecond rows for the duration since.
+	// write inserts the inbox rows of a service that has written perSecond rows a second. since says for how long.
 	write := func(service string, retention, since time.Duration, perSecond float64) {
 		succeed(t, errorOf(pool.Exec(ctx, `INSERT INTO longshore.inbox SELECT uuid_send(gen_random_uuid()), $1, now() + $2::interval - i / $3::float8 * interval '1 s'
 			FROM generate_series(1, $4::int) i`, service, retention, perSecond, int(since.Seconds()*perSecond))))

@@ -23,7 +23,7 @@ const cancelTimeout = 2 * time.Second
 // seconds.
 type sockets struct{ open sync.Map }
 
-// track prepares the configuration of one connection.
+// track changes one connection's configuration so that its socket is recorded in s.
 func (s *sockets) track(c *pgconn.Config) {
 	var connected atomic.Bool
 	c.AfterConnect = inSequence(c.AfterConnect, func(context.Context, *pgconn.PgConn) error {
@@ -46,8 +46,8 @@ func (s *sockets) track(c *pgconn.Config) {
 	}
 }
 
-// dialToCancel opens the socket of a cancel request, which pgx sends when a connection breaks.
-// It is not tracked, because a lost request would leave a server process waiting with its locks.
+// dialToCancel opens the socket of a cancel request, which pgx sends when a connection breaks. The socket is
+// not tracked, because closing it could lose the request and leave a server process waiting with its locks.
 func dialToCancel(ctx context.Context, dial pgconn.DialFunc, network, address string) (net.Conn, error) {
 	deadline := time.Now().Add(cancelTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -76,8 +76,8 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// reset closes the socket and discards its unsent data. The kernel would otherwise deliver a write
-// when the network heals, after its messages have gone to another replica.
+// reset closes the socket and discards its unsent data. Otherwise the kernel could deliver an old write when
+// the network recovers, after another replica has taken over the messages that the write concerns.
 func (s *socket) reset() {
 	if tcp, ok := s.Conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)

@@ -106,7 +106,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 	a.broker.Deliver("orders", hosttest.Text("stalls"))
 	waittest.Until(t, "a has stalled", func() bool { return network.marker.Load() == nil })
 	var waiting sync.WaitGroup
-	for range poolSize { // these blocked writes must leave a connection free to end the stalled session
+	for range poolSize { // these writes block, but must leave the journal a connection with which to end the stalled session
 		waiting.Go(func() {
 			delayed := []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "bus"}}, Due: time.Now().Add(time.Hour)}}
 			if err := b.journal.Shared().SettleOutbox(t.Context(), delayed); err != nil {
@@ -115,7 +115,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 		})
 	}
 	b.broker.Deliver("orders", hosttest.Text("other"))
-	waittest.Until(t, "a retry has run", func() bool { // on either replica, because the stalled write may time out first
+	waittest.Until(t, "a retry has run", func() bool { // either replica may run it, because the stalled write may time out first
 		seen.mu.Lock()
 		defer seen.mu.Unlock()
 		return len(seen.all) > 0

@@ -60,7 +60,7 @@ func (d *database) write(ctx context.Context, owner int64, queue func(b *pgx.Bat
 	return d.wrapError(d.writeLock.with(ctx, func() error { return d.transactLocked(ctx, owner, queue) }))
 }
 
-// eachRow runs a query. For each row, it scans the columns into dest and calls next.
+// eachRow runs a query. For each row, it scans the columns into dest and calls the function next.
 func (d *database) eachRow(ctx context.Context, query string, args, dest []any, next func()) error {
 	return d.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(stablePlans)
@@ -100,8 +100,8 @@ func queueRows(b *pgx.Batch, statement string, rows [][]any, args ...any) {
 	}
 }
 
-// limitByBytes wraps a query so that it stops after the row that brings the sum of the
-// size column to total. The first row is always returned.
+// limitByBytes wraps a query so that it stops after the row at which the sum of the size column reaches
+// the limit given as total. The first row is always returned.
 func limitByBytes(query, order, total string) string {
 	return "(SELECT * FROM (SELECT *, sum(size) OVER (ORDER BY " + order + " ROWS UNBOUNDED PRECEDING) - size AS before FROM (" + query +
 		") page) page WHERE before < greatest(" + total + "::bigint, 1))"

@@ -21,7 +21,7 @@ const (
 // maintain does the periodic work that any replica can do. It ignores failures, because the
 // heartbeat reports a failing database and the next round tries again.
 func (r *replica) maintain(ctx context.Context) {
-	r.db.abandoned.terminate(ctx, r.db.pool) // do this even if heartbeats fail: they may be blocked by these transactions
+	r.db.abandoned.terminate(ctx, r.db.pool) // do this even if heartbeats fail, because abandoned transactions may be blocking them
 	r.db.checkStandby(ctx, r.view.Load())
 	r.db.locks.update(ctx, r.db, r.view.Load())
 	if !r.stable.Load() {
@@ -86,8 +86,8 @@ func (r *replica) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// removeReplica deletes a replica and releases its claims. If the replica crashed, it
-// first waits for its transactions to end.
+// removeReplica deletes a replica and releases its claims. If the replica crashed, removeReplica first waits
+// for that replica's transactions to end.
 func (d *database) removeReplica(ctx context.Context, callerID, id int64, crashed bool) error {
 	return d.transact(ctx, callerID, func(b *pgx.Batch) {
 		b.Queue("SELECT set_config('lock_timeout', '1s', true)")
