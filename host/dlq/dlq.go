@@ -22,17 +22,17 @@ type Letter struct {
 	Message      core.Message // the message, without its retry count headers
 	Time         time.Time    // when it was stored
 	Error        string       // the latest failure's error message
-	// Key, if not empty, is the same for all redeliveries of the message.
+	// Key is the letter's deduplication key. If not empty, it is the same for all redeliveries of the message.
 	Key   string
 	Carry []byte // opaque transport data, to be returned unchanged
 	Details
 }
 
-// Details are the parts of a [Letter] that a store need not search.
+// Details holds the fields of a [Letter] that a store never has to search or filter by.
 type Details struct {
 	ErrorType string    `json:"error_type,omitempty"` // the Go type of the error
 	Stack     string    `json:"stack,omitempty"`      // the stack trace, if the handler panicked
-	Attempts  uint64    `json:"attempts"`             // attempts before it was stored; 0 if unknown
+	Attempts  uint64    `json:"attempts"`             // the number of attempts before the letter was stored; 0 if unknown
 	Replays   int       `json:"replays"`              // the number of failed replays
 	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first
 	// Identity is the transport's ID of the message. It is kept only for host.Inbox.
@@ -50,8 +50,8 @@ type Details struct {
 	// Origin is the message's position in the broker, for display, such as "partition 3, offset 42".
 	// It is empty if the position is unknown.
 	Origin string `json:"origin,omitempty"`
-	// OrderKey is the message's key from host.ByKeyFunc, by which the tools find the letter. A long
-	// one is shortened.
+	// OrderKey is the message's key from host.ByKeyFunc, which the tools can search for. The host shortens a
+	// long key.
 	OrderKey []byte `json:"order_key,omitempty"`
 }
 
@@ -60,7 +60,7 @@ type Attempt struct {
 	Number uint64    `json:"number"` // starts at 1, and restarts in each replay; 0 if unknown
 	Time   time.Time `json:"time"`
 	Error  string    `json:"error"`
-	Replay string    `json:"replay,omitempty"` // the ID of the replay that it was part of
+	Replay string    `json:"replay,omitempty"` // the ID of the replay that made this attempt, if any
 }
 
 // DefaultTrial is the default of [ReplayOptions].Trial.
@@ -101,15 +101,15 @@ type Replay struct {
 	Subscription string      `json:"subscription"`
 	Requested    time.Time   `json:"requested"`
 	State        ReplayState `json:"state"`
-	Reason       string      `json:"reason,omitempty"` // why it stopped, or why a running one starts no more letters
+	Reason       string      `json:"reason,omitempty"` // why the host stopped the replay, or a note that its trial is blocking the other letters
 	// Total is Succeeded + Failed + Pending, plus any letters that were deleted during
 	// the replay.
 	Total     int `json:"total"`
 	Succeeded int `json:"succeeded"`
 	Failed    int `json:"failed"`
 	Pending   int `json:"pending"`
-	// Waiting counts the pending letters that have failed in this replay and wait for a
-	// retry. Due is when the first of them is retried, and Error is its latest error.
+	// Waiting counts the pending letters that have failed in this replay and wait for a retry. Due is the time
+	// of the earliest such retry, and Error is that letter's latest error.
 	Waiting int       `json:"waiting,omitempty"`
 	Due     time.Time `json:"due,omitzero"`
 	Error   string    `json:"error,omitempty"`
@@ -131,7 +131,7 @@ type Progress struct {
 	Failed     []Letter    // letters that failed again, with their new Error and Details but no Message; they leave the replay
 	Stop       string      // if not empty, the reason to stop the replay
 	Checkpoint *Checkpoint // if not nil, replaces the stored one
-	// These replace the fields of the [Replay], if Checkpoint is not nil.
+	// If Checkpoint is not nil, these three fields replace the fields of the same names in the [Replay].
 	Waiting int
 	Due     time.Time
 	Error   string

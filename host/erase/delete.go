@@ -78,14 +78,14 @@ func (j *job) deleteBatch(ctx context.Context, r *Report, t stored.Table, ids []
 	return j.noteDeleted(ctx, r, targets, deleted)
 }
 
-// skip reports a listed message that stays in the journal.
+// skip adds a gap to the report for a listed message that is not deleted.
 func (j *job) skip(r *Report, reason string, m *stored.Message) {
 	j.listed[refOf(m)].reported = true
 	r.addGap(reason, m.Kind, m.ID)
 }
 
-// deleteMatches deletes the targets in reverse order, but keeps any publishes in them that belong to other
-// people. It returns the IDs of the messages that it has deleted or changed.
+// deleteMatches deletes the targets in reverse order. If a target is a retry, it keeps the pending publishes
+// that belong to other people. It returns the IDs of the messages that it has deleted or changed.
 func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (deleted []string, _ error) {
 	var whole []*stored.Message
 	deleteWhole := func() error {
@@ -115,7 +115,7 @@ func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (del
 }
 
 // survivors returns the pending publishes in the retry m that the erasure must keep. If m's own message does
-// not match, they are returned as rest and stay in the retry. Otherwise they become copies.
+// not match, they stay in the retry and are returned in rest. Otherwise they are returned as separate entries.
 func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []journaltype.JournalEntry) {
 	own := &m.Contents[0]
 	ownMatches := j.matcher.Match(own).Field != ""
@@ -132,8 +132,8 @@ func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []jou
 	return rest, copies
 }
 
-// noteDeleted reports the targets that were not deleted, or that may be published anyway. It records the
-// deleted ones, so that clean can remove their traces.
+// noteDeleted reports the targets that were not deleted, or that may be published anyway. It also records the
+// deleted targets, so that the method clean can remove their traces.
 func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*stored.Message, deleted []string) error {
 	for _, m := range targets {
 		if !slices.Contains(deleted, m.ID) {

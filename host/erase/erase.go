@@ -43,7 +43,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// maxListed bounds the memory of one call.
+// maxListed is the most messages that one call of Run lists. It bounds the call's memory.
 const maxListed = 100_000
 
 // ErrIncomplete means that [Run] has done what it could, and that its report has gaps.
@@ -101,16 +101,16 @@ func Run(ctx context.Context, j journal.Inspector, q Query, confirm func(Report)
 	return newJob(j, q, maxListed).run(ctx, confirm)
 }
 
-// job is one call of Run.
+// job holds the state of one call of Run.
 type job struct {
 	journal *operator.Journal
 	query   Query
 	queues  Queues
 	matcher search.Matcher
-	trimmed search.Matcher // for the query without surrounding spaces; nil if it has none
+	trimmed search.Matcher // matches the query without its surrounding spaces; nil if there are no such spaces
 	limit   int            // the maximum number of listed messages
 
-	scanned *queue.Set // the queues of the latest scan
+	scanned *queue.Set // the broker queues that the latest scan searched
 	listed  map[ref]*listing
 	order   [stored.Letters + 1][]string // the IDs to delete, by table; entries are oldest first
 	// The message IDs of the deleted messages, and the IDs of the replays in which they failed.
@@ -122,8 +122,8 @@ type listing struct {
 	kind        stored.Kind
 	fingerprint uint64
 	size        int
-	reported    bool   // already reported in a gap
-	kept        string // the reason why it must not be deleted, if there is one
+	reported    bool   // true if the report already has a gap for the message
+	kept        string // why the message must not be deleted; empty if it may be
 }
 
 // ref identifies a stored message. Each table has its own IDs.
@@ -207,7 +207,7 @@ func (j *job) list(ctx context.Context) (Report, error) {
 	r, kept := j.newReport(), 0
 	err := j.scan(ctx, &r, func(m *stored.Message, found search.Hit) {
 		switch {
-		case j.listed[refOf(m)] != nil: // seen twice, as when a scheduled message is parked during the search
+		case j.listed[refOf(m)] != nil: // the scan saw the message twice, as when a scheduled message is parked meanwhile
 		case kept == j.limit/2 && j.whyKept(m) != "": // reserve half of the list for deletable messages
 			r.addGap(j.whyKept(m), m.Kind, m.ID)
 		case len(r.Listed) == j.limit:
@@ -253,7 +253,7 @@ func (j *job) reportRest(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// scan calls visit for each match. It adds the unsearchable messages, and the places searched, to r.
+// scan calls visit for each match. It also records in r where it searched, and which messages were unsearchable.
 func (j *job) scan(ctx context.Context, r *Report, visit func(*stored.Message, search.Hit)) error {
 	scanner, err := j.journal.Scan(ctx, operator.Scope{}, "")
 	if err != nil {

@@ -60,7 +60,7 @@ func openAdmin(t *testing.T, path string) *journal.Admin {
 	return admin
 }
 
-// openSQL opens a journal as another program would.
+// openSQL opens a journal file with plain database/sql, as another program would.
 func openSQL(t *testing.T, path string) *sql.DB {
 	db, err := sql.Open("sqlite", path)
 	check(t, err)
@@ -77,7 +77,7 @@ func (f fixture) addLetters(n int, payload string) {
 	check(f.t, err)
 }
 
-// expect checks the number of deleted messages and the gaps.
+// expect checks the report's count of deleted messages, and its gaps (what the erasure could not reach).
 func expect(t *testing.T, r Report, err error, want string) {
 	t.Helper()
 	got := fmt.Sprint(r.Deleted, " deleted")

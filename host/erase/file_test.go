@@ -26,7 +26,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// secret appears in the person's messages but not in the query. Erasing must remove it from the files too.
+// secret appears in the messages to be erased, but not in the query. Erasure must remove it from the files too.
 const secret = "12 Rose Lane"
 
 // countInFiles counts the occurrences of text in the raw bytes of a journal's files. Closing a file drops
@@ -42,9 +42,9 @@ func countInFiles(t *testing.T, path, text string) (n int) {
 	return n
 }
 
-// simulateUse stores, retries, finishes, dead-letters and edits messages of many sizes. Every fourth belongs
-// to the person. This leaves stale copies of their data in free pages, in unused parts of pages, and in
-// overflow pages.
+// simulateUse stores, retries, finishes, dead-letters and edits messages of many sizes. Every fourth message
+// belongs to the person to be erased. This leaves stale copies of that person's data in free pages, in unused
+// parts of pages, and in overflow pages.
 func (f fixture) simulateUse() {
 	ctx, random := f.t.Context(), rand.New(rand.NewPCG(1, 2))
 	for round := range 12 {
@@ -85,7 +85,7 @@ func (f fixture) simulateUse() {
 	}
 }
 
-// hashOthers returns a hash of the messages that do not belong to the person.
+// hashOthers returns a hash of all messages except those of the person to be erased.
 func (f fixture) hashOthers() string {
 	sum := sha256.New()
 	scanner, err := operator.Of(f.admin).Scan(f.t.Context(), operator.Scope{}, "")
@@ -98,7 +98,7 @@ func (f fixture) hashOthers() string {
 	return string(sum.Sum(nil))
 }
 
-// keepWriting stores and removes copies until the returned function is called.
+// keepWriting stores and removes retries in the background, until the returned function is called.
 func (f fixture) keepWriting() (stop func()) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var writer sync.WaitGroup

@@ -22,7 +22,7 @@ type Queues struct {
 	Groups []string
 }
 
-// queueOf returns the queue of a message from the latest scan, or nil if it is in the journal.
+// queueOf returns the broker queue in which the latest scan found m, or nil if m is in the journal.
 func (j *job) queueOf(m *stored.Message) *queue.Queue {
 	if m.Table != stored.Queued {
 		return nil
@@ -46,7 +46,7 @@ func (j *job) whyKept(m *stored.Message) string {
 	}
 }
 
-// hasUnknownKey reports whether only the service can compute the key of m.
+// hasUnknownKey reports whether the key of m is unknown here, because only the service's code can compute it.
 func (j *job) hasUnknownKey(m *stored.Message) bool {
 	q := j.queueOf(m)
 	return q != nil && q.KeyFunc

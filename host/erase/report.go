@@ -27,11 +27,11 @@ type Report struct {
 // Message is a stored message that matches a [Query].
 type Message struct {
 	Kind     string `json:"kind"` // "outbox", "scheduled", "queued", "retry" or "dead_letter"
-	ID       string `json:"id"`   // as the journal lists it
+	ID       string `json:"id"`   // the ID under which the journal lists the message
 	Endpoint string `json:"endpoint"`
 	Name     string `json:"name"`  // the subscription's name, or else the destination's
 	Field    string `json:"field"` // the first part that matches, such as "payload" or "error"
-	// Excerpt is the text with a little of what surrounds it, in lower case. It is empty for a key,
+	// Excerpt shows the matching text with a little context, in lower case. It is empty for a search by key,
 	// and for a part that may hold credentials.
 	Excerpt string `json:"excerpt,omitempty"`
 	// Kept means that the message is queued, and [Queues] does not allow deleting it.
@@ -60,7 +60,7 @@ type Gap struct {
 	Kind   string   `json:"kind,omitempty"`  // see Message.Kind; empty if the gap is not about messages
 	Count  int      `json:"count,omitempty"` // the number of messages
 	IDs    []string `json:"ids,omitempty"`   // the IDs of the first 20 messages
-	Advice string   `json:"advice"`          // what has happened and what to do, for people
+	Advice string   `json:"advice"`          // a human-readable description of what happened and what to do
 }
 
 // The reasons for a gap.
@@ -106,10 +106,10 @@ func inUse(m *stored.Message) string {
 	return running
 }
 
-// maxGapIDs bounds the size of a gap.
+// maxGapIDs is the most message IDs that one Gap lists.
 const maxGapIDs = 20
 
-// addGap counts a message in the gap for its reason and kind.
+// addGap adds a message to the Gap that has the given reason and kind.
 func (r *Report) addGap(reason string, kind stored.Kind, id string) {
 	i := slices.IndexFunc(r.Gaps, func(g Gap) bool { return g.Reason == reason && g.Kind == string(kind) })
 	if i < 0 {
@@ -123,7 +123,7 @@ func (r *Report) addGap(reason string, kind stored.Kind, id string) {
 	}
 }
 
-// addPlaces reports where a search has looked, and where it could not.
+// addPlaces records in the report which places were searched, and which could not be.
 func (r *Report) addPlaces(places []queue.Place) {
 	for _, p := range places {
 		switch p.Status {

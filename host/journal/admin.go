@@ -95,7 +95,7 @@ func (a *Admin) listNumbered(ctx context.Context, s stored.Selection, after int6
 		// end.
 		width := int64(limit)
 		if len(s.IDs) > 0 || s.OrderKey != "" {
-			width = last // an index covers these filters
+			width = last // an index covers these filters, so search all IDs at once
 		}
 		for from := after; err == nil && from < last; width *= 2 {
 			width = min(width, last-from)
@@ -127,7 +127,7 @@ func pageLength(entries []Entry, limit int) int {
 	return 0
 }
 
-// list returns up to a page of copies and a page of local retries with IDs in (after, last], sorted by ID.
+// list returns the copies and local retries with IDs in (after, last], sorted by ID. It reads up to a page of each.
 func (d *database) list(s stored.Selection, after, last int64, limit int) (entries []Entry, err error) {
 	running, err := hostRunning(d.path)
 	if err != nil {
@@ -151,8 +151,7 @@ func (d *database) list(s stored.Selection, after, last int64, limit int) (entri
 	return entries, err
 }
 
-// readIfVersionAtLeast calls f for reading, unless the file's schema is older than
-// version.
+// readIfVersionAtLeast is like database.read, but does nothing if the file's schema is older than version.
 func (a *Admin) readIfVersionAtLeast(ctx context.Context, version int, f func() error) error {
 	return a.db.read(ctx, func() error { return a.db.ifVersionAtLeast(version, f) })
 }

@@ -54,8 +54,8 @@ func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
 	}}, edit{local: true, newestFirst: true, apply: (*database).removeLocal})
 }
 
-// change applies edits to the entries, and a statement to the named messages. It works page by
-// page and searches outside the write transactions, which leaves the host time to write.
+// change applies edits to the matching entries, and the SQL statement in named to the matching named messages.
+// It works page by page and searches outside the write transactions, which leaves the host time to write.
 func (a *Admin) change(ctx context.Context, f Filter, named statement, edits ...edit) (total Result, err error) {
 	s, err := a.listing().Resolve(ctx, f)
 	if err != nil {

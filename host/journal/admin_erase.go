@@ -17,7 +17,7 @@ func (a *Admin) Erasure() erasure.Store { return eraser{a, maxOnlineVacuum} }
 // eraser implements erasure.Store.
 type eraser struct {
 	*Admin
-	onlineLimit int64 // see maxOnlineVacuum
+	onlineLimit int64 // the largest database that Scrub vacuums while a host is running, in bytes
 }
 
 func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) {
@@ -111,7 +111,7 @@ func (d *database) eraseEntries(ids []string) ([]string, error) {
 	return append(copies, local...), err
 }
 
-// eraseUnchanged deletes the named messages or dead letters that are still as they were read.
+// eraseUnchanged deletes the given named messages or dead letters, except those that changed since they were read.
 func (d *database) eraseUnchanged(rows []erasure.Row) (deleted []string, err error) {
 	const sameMessage = " AND (coalesce(length(?3), 0) = 0 OR message = ?3)"
 	for _, r := range rows {
@@ -152,7 +152,7 @@ func (d *database) clearMarks(t erasure.Traces) error {
 	return err
 }
 
-// clearReplays overwrites a column of the replays that match t, or that match the SQL condition in also.
+// clearReplays overwrites one column in each replay that matches t or the extra SQL condition (the last argument).
 func (d *database) clearReplays(t erasure.Traces, column, replacement, also string) error {
 	var id, text string
 	var ids []string
@@ -168,7 +168,7 @@ func (d *database) clearReplays(t erasure.Traces, column, replacement, also stri
 	return err
 }
 
-// column returns the rows of a query that has one column.
+// column runs a query that selects one column, and returns the values.
 func (d *database) column(query string, args ...any) (values []string, err error) {
 	var v string
 	err = d.eachRow(query, args, []any{&v}, func() bool {

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// namedCondition returns a SQL condition for the matching rows of the scheduled table with names > after.
+// namedCondition returns s as a SQL condition on the scheduled table. It also requires name > after.
 func namedCondition(s stored.Selection, after string) (c condition) {
 	c.andIf(after != "", "name > ?", []byte(after))
 	c.andIf(len(s.Names) > 0, "name IN (SELECT unhex(value) FROM json_each(?))", hexList(s.Names))

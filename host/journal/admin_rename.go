@@ -90,7 +90,7 @@ func (m *renamer) checkUnused() error {
 	return stored.CheckReplays(replays, m.from)
 }
 
-// newLineSQL maps a row's line column, which identifies an order key, to the same key's ID in the queue ?2.
+// newLineSQL finds the ID that a row's order key has in the queue ?2. The row's line column holds the old ID.
 const newLineSQL = "(SELECT b.id FROM local_lines a CROSS JOIN local_lines b ON b.queue = ?2 AND b.key = a.key WHERE a.id = line)"
 
 // renameLocalSQL merges the queue ?1 into the queue ?2. It marks all entries of the merged order keys as held.
@@ -165,7 +165,7 @@ func (m *renamer) renameLetters(subscription string) error {
 	return nil
 }
 
-// renameCopies gives the new endpoint the copies and the scheduled messages of the old one.
+// renameCopies moves the copies and the unnamed scheduled messages from the old endpoint to the new one.
 func (m *renamer) renameCopies() error {
 	from, to := m.from.Endpoint, m.to.Endpoint
 	if err := m.d.queryRow("SELECT count(*) FROM entries WHERE endpoint = ? AND "+isUnnamed, []any{from}, &m.Scheduled); err != nil {
@@ -187,7 +187,7 @@ func (m *renamer) renameCopies() error {
 	return err
 }
 
-// renameNamed does the same for the named messages, and for the counts of both kinds of scheduled messages.
+// renameNamed moves the named messages to the new endpoint, along with the counts of all scheduled messages.
 func (m *renamer) renameNamed() error {
 	n, err := m.d.exec("UPDATE scheduled SET endpoint = ?2 WHERE endpoint = ?1", m.from.Endpoint, m.to.Endpoint)
 	if err != nil {

@@ -50,8 +50,8 @@ type database struct {
 	conn       *sql.Conn // nil after close
 	statements map[string]*sql.Stmt
 	durability durability
-	reserve    *reserve // nil unless a host uses the connection
-	migrated   bool     // a host has migrated the file, and its lock keeps the version from changing
+	reserve    *reserve // disk space set aside for a full disk; nil unless a host uses the connection
+	migrated   bool     // true once a host has migrated the file; the host's lock then keeps the version from changing
 }
 
 // connect opens the file at an absolute path.
@@ -110,7 +110,7 @@ func retryWhileBusy(ctx context.Context, f func() error) error {
 	return ctx.Err()
 }
 
-// write is like read, and runs f in a transaction. On a full disk, a host rolls back and calls f again.
+// write is like the method read, but runs f in a transaction. On a full disk, a host rolls back and calls f again.
 func (d *database) write(ctx context.Context, level durability, f func() error) error {
 	if level == unsynced { // unsynced writes add no messages, so they may use the reserved disk space
 		return d.writeLeaving(ctx, level, forDraining, f)
@@ -118,7 +118,7 @@ func (d *database) write(ctx context.Context, level durability, f func() error) 
 	return d.writeLeaving(ctx, level, forAdding, f)
 }
 
-// writeLeaving is like write, but leaves the given share of the reserved disk space unused.
+// writeLeaving is like the method write, but leaves the given share of the reserved disk space unused.
 func (d *database) writeLeaving(ctx context.Context, level durability, share logShare, f func() error) error {
 	return d.read(ctx, func() error {
 		if d.reserve == nil {
@@ -189,7 +189,7 @@ func (d *database) queryRow(query string, args []any, dest ...any) error {
 	return s.QueryRow(args...).Scan(dest...)
 }
 
-// eachRow scans one row after another into dest, until next returns false.
+// eachRow scans each row into dest and calls the function next. It stops when that returns false.
 func (d *database) eachRow(query string, args, dest []any, next func() bool) error {
 	s, err := d.prepare(query)
 	if err != nil {

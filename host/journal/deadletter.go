@@ -15,7 +15,7 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
 
-// heldLineSQL is the FROM clause of a subquery for the order key (alias k) that the letter with alias l holds.
+// heldLineSQL is a subquery's FROM clause. It finds the order key (alias k) that a dead letter (alias l) blocks.
 const heldLineSQL = " FROM local_lines k WHERE k.id = (SELECT min(line) FROM local_holds WHERE letter = l.id)"
 
 // ExpireDeadLetters implements [dlq.Store].
@@ -37,8 +37,8 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 	return err
 }
 
-// insertLetters inserts letters, skips duplicates, and returns the number inserted. If imported is not zero,
-// their retention period starts at that time.
+// insertLetters inserts letters, skips duplicates, and returns the number inserted. If the time imported is
+// not zero, the letters' retention period starts then.
 func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (total int, err error) {
 	groups, added, last := make(map[groupKey]int64), make(map[int64]int64), make(map[int64]int64)
 	for i := range letters {
@@ -78,9 +78,8 @@ func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (tota
 	return total, nil
 }
 
-// readLetters reads the letters whose IDs query selects, until their messages total
-// size bytes. Selecting the IDs first keeps SQLite from sorting the payloads. order is
-// ASC or DESC.
+// readLetters reads the letters whose IDs the given query returns, until their messages total size bytes.
+// Selecting the IDs first keeps SQLite from sorting the payloads. order is ASC or DESC.
 func (d *database) readLetters(query string, args []any, order string, size int) (page []DeadLetter, err error) {
 	var (
 		row                        DeadLetter

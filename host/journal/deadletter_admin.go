@@ -46,7 +46,7 @@ func (a *Admin) DeleteDeadLetters(ctx context.Context, f DeadLetterFilter) (int,
 	})
 }
 
-// changeLetters calls change with each page of matching IDs, in a transaction, and adds up
+// changeLetters calls the function change in a transaction for each page of matching IDs, and adds up
 // the results. It searches between the transactions, which leaves the host time to write.
 func (a *Admin) changeLetters(ctx context.Context, f DeadLetterFilter, change func(w *database, ids string) (int64, error)) (total int, err error) {
 	s, err := a.search(ctx, f, false)

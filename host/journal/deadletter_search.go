@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// search starts a search of the letters that are stored now.
+// search starts a search of the dead letters. It ignores letters that are stored after this call.
 func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool) (*stored.LetterSearch, error) {
 	s, version := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}, 0
 	err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
@@ -37,7 +37,7 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 	return s, err
 }
 
-// lettersInRange returns a query from its FROM clause on. Its last two parameters are a range of IDs.
+// lettersInRange returns a query without its SELECT list. The last two parameters are the lowest and highest ID.
 func lettersInRange(where condition, descending bool) string {
 	return " FROM letters WHERE " + where.String() + " AND id BETWEEN ? AND ? ORDER BY id " + direction(descending)
 }
@@ -49,7 +49,7 @@ func direction(descending bool) string {
 	return "ASC"
 }
 
-// step runs one statement of a search. After a slow one, it pauses for half the time that the statement took,
+// step runs one statement of a search. After a slow statement, it pauses for half as long as the statement took,
 // because SQLite can restart its write-ahead log only while there are no readers.
 func (a *Admin) step(ctx context.Context, f func() error) error {
 	return a.db.read(ctx, func() error {

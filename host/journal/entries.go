@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// neverDue is the due time of a damaged entry.
+	// neverDue is the due time given to a damaged entry, so that it is never claimed.
 	neverDue int64 = math.MaxInt64
 	// idInList is a SQL condition that matches a list of IDs. Its parameter comes from
 	// idList or numberList.
 	idInList = "id IN (SELECT value FROM json_each(?))"
-	// isUnnamed is a SQL condition for the copies that are scheduled messages.
+	// isUnnamed is a SQL condition for scheduled messages without a name. They are stored like retry copies.
 	isUnnamed = "(subscription = '' AND failures <= 0)"
 )
 
@@ -28,7 +28,7 @@ func (d *database) park(ids []string, due int64, reason string) (changed int64, 
 	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+idInList, due, reason, idList(ids))
 }
 
-// scanCopies calls next for the entries that match a WHERE clause, until it returns false.
+// scanCopies calls the function next for each entry that matches a WHERE clause, until next returns false.
 func (d *database) scanCopies(where string, args []any, next func(e Entry, leased bool) bool) error {
 	var (
 		e                          Entry

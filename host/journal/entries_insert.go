@@ -68,7 +68,7 @@ func (d *database) countAdded(s sharedColumns, n int64) error {
 	return err
 }
 
-// insertSome inserts the leading entries that fit in one statement.
+// insertSome inserts as many entries from the start of the slice as fit in one statement.
 func (in *inserter) insertSome(entries []host.JournalEntry) error {
 	s, n := sharedColumnsOf(&entries[0]), 0
 	in.args, in.messages = append(in.args[:0], s.endpoint, s.subscription, s.reason, s.failures, in.lastID), in.messages[:0]

@@ -46,7 +46,7 @@ var (
 	}
 )
 
-// fullError matches ENOSPC, by which the host recognizes a full disk.
+// fullError matches ENOSPC under errors.Is, which is how the host recognizes a full disk.
 type fullError struct{ error }
 
 func (e fullError) Unwrap() []error { return []error{e.error, syscall.ENOSPC} }

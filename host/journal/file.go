@@ -22,8 +22,8 @@ const (
 	maxCheckedSize = 32 << 20
 )
 
-// create makes an empty file unless one exists. It must not open an existing one: closing
-// any descriptor of a file drops the locks that SQLite holds on it in this process.
+// create makes an empty file unless one exists. It must not open an existing file, because closing
+// any descriptor of a file drops this process's SQLite locks on that file.
 func create(path string) error {
 	if _, name := filepath.Split(path); name == "" {
 		return errors.New("the path names a directory: add a file name, such as retries.db")

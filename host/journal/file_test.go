@@ -91,7 +91,7 @@ func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
 			check(t, c.spoil(path))
 			snapshot := func() (files []any) {
 				for _, f := range must(os.ReadDir(dir)) {
-					b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // nil for a directory
+					b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // b is nil if the entry is a directory
 					files = append(files, f.Name(), must(f.Info()).Mode(), sha256.Sum256(b))
 				}
 				return files

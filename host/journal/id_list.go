@@ -24,7 +24,7 @@ func numberList(ids []int64) string {
 	return string(append(b, ']'))
 }
 
-// hexList is like idList, for strings of any bytes. The query must unhex them.
+// hexList is like idList, for strings that may hold any bytes. It hex-encodes them, so the query must call unhex.
 func hexList(all []string) string {
 	quoted := make([]string, len(all))
 	for i, s := range all {

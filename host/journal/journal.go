@@ -71,7 +71,7 @@ func open(path string) (*Journal, error) {
 		return nil, err
 	}
 	j := &Journal{claims: make(claims), lock: lock}
-	// Both calls of PostProblems only tidy up, so they may fail.
+	// Errors from both calls of PostProblems are ignored, because the calls only clean up.
 	_ = j.PostProblems(nil) // clear the problems that a crashed host left behind
 	j.unlock = sync.OnceValue(func() error {
 		_ = j.PostProblems(nil)

@@ -71,7 +71,7 @@ func adminAt(t *testing.T, path string) *Admin {
 	return a
 }
 
-// entry returns a retry with a five-byte payload that is due at epoch plus after.
+// entry returns a retry with a five-byte payload. It is due at epoch.Add(after).
 func entry(endpoint string, after time.Duration) host.JournalEntry {
 	return host.JournalEntry{Due: epoch.Add(after), Copy: host.Copy{
 		To: core.Destination{Endpoint: endpoint, Name: "orders"}, Subscription: "orders", Message: core.Message{Payload: []byte("hello")},
@@ -82,7 +82,7 @@ func add(j *Journal, entries ...host.JournalEntry) []string {
 	return must(j.Write(context.Background(), host.JournalBatch{Add: entries}))
 }
 
-// claim leases up to n entries of endpoint a for a minute and returns their IDs.
+// claim leases up to n entries of endpoint "a" for a minute and returns their IDs.
 func claim(j *Journal, after time.Duration, n int) (ids []string) {
 	for _, e := range must(j.Claim(context.Background(), host.JournalClaim{Endpoint: "a", Now: epoch.Add(after), Lease: time.Minute, Messages: n, Bytes: math.MaxInt64})) {
 		ids = append(ids, e.ID)
@@ -90,7 +90,7 @@ func claim(j *Journal, after time.Duration, n int) (ids []string) {
 	return ids
 }
 
-// samples are the contents of testdata/v1.db.
+// samples returns the entries that testdata/v1.db contains.
 func samples() []host.JournalEntry {
 	return []host.JournalEntry{
 		{ID: "1", Due: epoch, Key: "k\x00\xff", Attempt: math.MaxUint64, Failures: 2, Reason: "'; --\x00\xff", Copy: host.Copy{

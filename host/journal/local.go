@@ -90,9 +90,8 @@ func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err e
 	return all, err
 }
 
-// localStats returns the totals of each queue. It uses the queue cursors only if isHost
-// is true. A cursor skips the entries that the host has claimed, and stays in the file
-// after the host exits.
+// localStats returns the totals of each queue. It uses the queue cursors only if isHost is true, because
+// a cursor skips the entries that the host has claimed, and stays in the file after the host exits.
 func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
 	version, err := d.version()
 	if err != nil {

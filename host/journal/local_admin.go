@@ -71,7 +71,7 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	return keys, err
 }
 
-// scanLocal calls next for the first n matching local entries in ID order, until it
+// scanLocal calls the function next for the first n matching local entries in ID order, until next
 // returns false. Selecting the IDs first keeps SQLite from sorting the payloads.
 func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
 	version, err := d.version()

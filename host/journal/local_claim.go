@@ -31,7 +31,7 @@ func (c claims) add(queue int64, ids []int64) {
 	}
 }
 
-// remove removes ids, and returns those that were claimed, by queue.
+// remove ends the claims on the given entries. It returns the IDs that were claimed, grouped by queue.
 func (c claims) remove(ids []int64) map[int64][]int64 {
 	ended := make(map[int64][]int64)
 	for queue, claimed := range c {
@@ -60,8 +60,8 @@ type localQueue struct {
 	claimed    map[int64]bool
 }
 
-// findDue returns the IDs of the earliest n unclaimed entries that are due by
-// now, and the due time of the last of them. It reads only the index.
+// findDue returns the IDs of the earliest n unclaimed entries with a due time <= now, and the last
+// entry's due time. It reads only the index.
 func (d *database) findDue(version int, q localQueue, now int64, n int) (ids []int64, last int64, err error) {
 	var id, due int64
 	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND "+waitColumn(version)+" IS NULL AND due BETWEEN ? AND ? ORDER BY due, id",
@@ -75,7 +75,7 @@ func (d *database) findDue(version int, q localQueue, now int64, n int) (ids []i
 	return ids, last, err
 }
 
-// claimer collects the entries of one claim, in a transaction.
+// claimer collects the entries for one ClaimLocal call, within a transaction.
 type claimer struct {
 	localretry.Claim
 	db    *database
@@ -126,7 +126,7 @@ func (c *claimer) findFirsts() ([]int64, error) {
 	return ids, err
 }
 
-// takeFirsts claims entries that are not held, and marks any damaged ones that it finds.
+// takeFirsts claims entries that do not wait behind another of their key. It flags any damaged entries it finds.
 func (c *claimer) takeFirsts() error {
 	for len(c.ids) < c.Messages && !c.full() {
 		// After the first iteration, ids starts with the entries that this claim
@@ -187,8 +187,8 @@ func (c *claimer) take(id int64, e *localretry.Entry) bool {
 	return !c.full()
 }
 
-// read calls next for the rows of a FROM clause, until it returns false. It stops at an entry that awaits
-// a different destination. For a damaged entry, it passes nil.
+// read calls the function next for each row of a FROM clause, until next returns false. It stops at an entry
+// that awaits a destination other than c.Awaits. For a damaged entry, it passes nil.
 func (c *claimer) read(from string, args []any, next func(id int64, e *localretry.Entry) bool) error {
 	var (
 		e             localretry.Entry

@@ -114,7 +114,7 @@ func TestCrashMarksSurviveReopening(t *testing.T) {
 	equal(t, must(reopen(t, j).CrashMarks(ctx)), map[string]int{"k": 2})
 }
 
-// pagesRead returns how often d has fetched a page since the last call.
+// pagesRead returns how many database pages d has fetched since the previous call.
 func pagesRead(t *testing.T, d *database) (pages int) {
 	check(t, d.conn.Raw(func(conn any) error {
 		for _, op := range []sqlite.DBStatusOp{sqlite.DBStatusCacheHit, sqlite.DBStatusCacheMiss} {

@@ -10,8 +10,8 @@ import (
 // waitVersion is the first schema version that stores the destination that a local entry waits for.
 const waitVersion = 6
 
-// waitSchema is the migration to waitVersion. As in localSchema, the Go code counts inserts and
-// deletes.
+// waitSchema is the migration to waitVersion. As with localSchema, Go code rather than a trigger updates
+// the counts after inserts and deletes.
 const waitSchema = `
 -- A wait is the group of a queue's entries that await the same destination.
 CREATE TABLE local_waits (
@@ -62,7 +62,7 @@ func (d *database) waitID(queue int64, awaits core.Destination) (int64, error) {
 	return d.findOrInsert(waitByName, insert, queue, awaits.Endpoint, awaits.Name)
 }
 
-// countWaiting applies changes to the number of entries, by wait ID. It ignores the ID 0.
+// countWaiting adjusts the entry counts in local_waits. changes maps a row's ID to its delta; ID 0 is ignored.
 func (d *database) countWaiting(changes map[int64]int64) error {
 	for wait, n := range changes {
 		if wait == 0 {
@@ -75,10 +75,10 @@ func (d *database) countWaiting(changes map[int64]int64) error {
 	return nil
 }
 
-// setAwaits sets the destination that entries wait for. If that is zero, also call rewindCursors.
+// setAwaits sets the destination that entries wait for. If awaits is zero, the caller must also call rewindCursors.
 func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 	if awaits.IsZero() {
-		var anyWaits bool // if false, skip the per-entry lookups, which ordinary retries do not need
+		var anyWaits bool // true if any entry awaits a destination; if none does, the per-entry lookups are skipped
 		if err := d.queryRow("SELECT EXISTS (SELECT * FROM local_waits)", nil, &anyWaits); err != nil || !anyWaits {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 
 var uplink = core.Destination{Endpoint: "up"}
 
-// waiting is like local, but the entry waits for the destination uplink to accept publishes.
+// waiting is like the function local, but the entry waits until the destination uplink accepts publishes.
 func waiting(orderKey string) localretry.Entry {
 	e := local(orderKey)
 	e.Awaits = uplink

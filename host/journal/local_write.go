@@ -120,7 +120,7 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 	)
 	var n int
 	for done := 0; done < len(entries); done += n {
-		awaits := entries[done].Awaits // the same for all rows of a statement
+		awaits := entries[done].Awaits // all rows of one statement await the same destination
 		if _, ok := waits[awaits]; !ok {
 			if waits[awaits], err = d.waitID(queue, awaits); err != nil {
 				return err
@@ -170,7 +170,7 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 // IDs.
 func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	var body []byte
-	var run []int64 // consecutive entries with the same Awaits
+	var run []int64 // the IDs of consecutive entries with the same Awaits
 	for i := range entries {
 		e := &entries[i]
 		body = stored.AppendLocal(body[:0], e)

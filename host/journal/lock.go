@@ -72,8 +72,8 @@ func flock(f *os.File, how int) error {
 	return nil
 }
 
-// clearUnusedLock empties the lock file unless a host holds it. A host that crashes leaves its
-// problems there.
+// clearUnusedLock empties the lock file unless a host holds it. A host that crashes leaves its problem
+// list in that file.
 func clearUnusedLock(path string) error {
 	f, err := os.OpenFile(path+lockSuffix, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -14,7 +14,7 @@ import (
 // A host writes its problem list to the lock file. That still works when the database does not, and it keeps
 // handler errors out of the database and its backups.
 
-// PostProblems is for use by package host only. It stores what [Admin.Problems] reads.
+// PostProblems stores the host's problem list for [Admin.Problems] to read. It is for package host only.
 func (j *Journal) PostProblems(encoded []byte) error {
 	if _, err := j.lock.WriteAt(encoded, 0); err != nil {
 		return err
@@ -32,7 +32,7 @@ func (a *Admin) Problems(context.Context) ([]host.Problem, error) {
 	if err != nil {
 		return nil, wrapError(a.db.path, err)
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // the file was only read, so a close error does not matter
 	encoded, err := io.ReadAll(io.LimitReader(f, diagnosis.MaxBytes))
 	return diagnosis.List([]diagnosis.Report{diagnosis.Decode("", encoded)}), wrapError(a.db.path, err)
 }

@@ -26,7 +26,7 @@ const childEnv = "LONGSHORE_TEST_JOURNAL"
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// child returns a command that runs this test again, with path in childEnv.
+// child returns a command that reruns this test in a child process, with the variable childEnv set to path.
 func child(t *testing.T, path string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	cmd.Env = append(cmd.Environ(), childEnv+"="+path)
@@ -38,7 +38,7 @@ func TestKilledHostLeavesItsEntriesButNoLockOrLease(t *testing.T) {
 		j := openAt(t, path)
 		add(j, entry("a", 0), entry("a", 0))
 		claim(j, 0, 1)
-		plugin := exec.Command("cat") // outlives the host, until the test closes its input
+		plugin := exec.Command("cat") // a stand-in plugin that outlives the host, until the test closes its stdin
 		plugin.Stdin, plugin.Stdout = os.Stdin, os.Stdout
 		check(t, plugin.Run())
 		return
@@ -105,7 +105,7 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 
 	var limit unix.Rlimit
 	check(t, unix.Getrlimit(unix.RLIMIT_FSIZE, &limit))
-	size := fileSize(path+"-wal") + 100 // so the next write is cut off partway
+	size := fileSize(path+"-wal") + 100 // this limit cuts the next write off partway
 	check(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: uint64(size), Max: limit.Max}))
 	for _, letter := range []string{"x", "y", "z"} {
 		want = append(want, strings.Repeat(letter, int(size)))

@@ -94,7 +94,7 @@ func (d *database) endReplay(id int64, state dlq.ReplayState, reason string) err
 	return err
 }
 
-// readReplays reads the replays that match a SQL clause. live says whether a host is running.
+// readReplays reads the replays that match a SQL clause. Pass true for live if a host is running.
 func (d *database) readReplays(live bool, where string, args ...any) (all []dlq.Replay, err error) {
 	version, err := d.version()
 	if err != nil {

@@ -43,8 +43,8 @@ func shareFor(added, updated int) logShare {
 // pages therefore commits only once the space for both is allocated.
 type reserve struct {
 	log *os.File
-	// growth is an unlinked file that holds the space for the next checkpoint. The database file
-	// cannot be opened to allocate it there: see create.
+	// growth is an unlinked file that holds the space for the next checkpoint. The space cannot be allocated
+	// in the database file itself, because it is unsafe to open that file; see the function create.
 	growth   *os.File
 	pageSize int64
 	size     int64 // the database's size after the latest commit, in bytes
@@ -74,7 +74,7 @@ func (r *reserve) close() error {
 	return errors.Join(r.log.Close(), r.growth.Close())
 }
 
-// transactWithReserve is like transact. If the disk is full, it calls f again with the reserved space.
+// transactWithReserve is like transact. If the disk is full, it frees the reserved space and calls f again.
 func (d *database) transactWithReserve(level durability, share logShare, f func() error) error {
 	err := d.transactIfRoom(level, share, f)
 	if code := resultCode(err); code != sqlite3.SQLITE_FULL && code != sqlite3.SQLITE_IOERR { // an exceeded disk quota is reported as SQLITE_IOERR

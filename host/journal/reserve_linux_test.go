@@ -53,7 +53,7 @@ func backlogBatch(ordered bool) (b localretry.Batch) {
 	return b
 }
 
-// fillJournal repeats b until the disk is full, and returns the number of entries that it stored.
+// fillJournal writes the batch b repeatedly until the disk is full, and returns the number of entries stored.
 func fillJournal(t *testing.T, j *Journal, b localretry.Batch) (n int) {
 	for {
 		if err := j.WriteLocal(t.Context(), b); err != nil {

@@ -83,7 +83,7 @@ func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.J
 	return entries, nil
 }
 
-// moveDue turns due named messages into leased copies.
+// moveDue turns the named messages that are due into ordinary entries, already leased to the caller.
 func (d *database) moveDue(c host.JournalClaim) error {
 	var row, size, total int64
 	var rows []int64

@@ -158,7 +158,7 @@ const (
 // applications' databases and newer journals.
 func (d *database) version() (int, error) {
 	if d.migrated {
-		return schemaVersion, nil // skip the query, which would cost more than the polls that call this
+		return schemaVersion, nil // skip the query, which would cost more than the frequent polls that call this method
 	}
 	var id, version, objects int
 	err := d.queryRow(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
@@ -187,7 +187,7 @@ func (d *database) ifVersionAtLeast(version int, f func() error) error {
 	return f()
 }
 
-// editColumns returns the columns that editVersion added, or their substitutes if the file is older.
+// editColumns returns the SQL in columns if the file has at least editVersion, and otherwise the SQL in older.
 func editColumns(version int, columns, older string) string {
 	if version < editVersion {
 		return older
@@ -200,7 +200,7 @@ func letterTime(version int) string {
 	return editColumns(version, "coalesce(first_stored, time)", "+time")
 }
 
-// letterOriginal returns the SQL expression for a dead letter's original column.
+// letterOriginal returns the SQL expression for a dead letter's message as it was before any edit.
 func letterOriginal(version int) string { return editColumns(version, "original", "NULL") }
 
 // migrate brings the schema up to date. It runs in the caller's transaction.

@@ -24,8 +24,8 @@ func version2(t *testing.T) string {
 	return path
 }
 
-// olderVersion returns a journal in an earlier format. It has samples(), which are a parked retry
-// and two delayed publishes.
+// olderVersion returns the path of a journal in an earlier format. The journal contains the entries from
+// samples(): one parked retry and two delayed publishes.
 func olderVersion(t *testing.T, version int) string {
 	if version == 1 {
 		return version1(t)

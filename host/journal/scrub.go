@@ -55,10 +55,10 @@ func (d *database) vacuum(onlineLimit int64) error {
 	if running {
 		return errTooLargeToRewrite
 	}
-	return d.execScript("PRAGMA temp_store = FILE; VACUUM") // the new copy may not fit in memory
+	return d.execScript("PRAGMA temp_store = FILE; VACUUM") // use a temporary file, because the rewritten database may not fit in memory
 }
 
-// emptyLog copies the write-ahead log to the file, syncs that, and truncates the log.
+// emptyLog copies the write-ahead log to the database file, syncs the file, and truncates the log.
 func (d *database) emptyLog(ctx context.Context) error {
 	for start := time.Now(); time.Since(start) < busyTimeout; time.Sleep(checkpointPoll) {
 		var busy bool

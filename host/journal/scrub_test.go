@@ -21,11 +21,11 @@ func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
 		return add(j, e)
 	}
 	inFiles := func(text string) bool {
-		log, _ := os.ReadFile(j.db.path + "-wal") // it may not exist
+		log, _ := os.ReadFile(j.db.path + "-wal") // the WAL file may not exist
 		return bytes.Contains(append(must(os.ReadFile(j.db.path)), log...), []byte(text))
 	}
 	must(j.Write(t.Context(), host.JournalBatch{Remove: store("finished", 10_000)}))
-	listed := store("listed", 1000) // the table's only row, so no page split can leave a stale copy
+	listed := store("listed", 1000) // this is the table's only row, so no page split can leave a stale copy of it
 	e := eraser{Admin: adminAt(t, j.db.path), onlineLimit: 1}
 	must(e.Delete(t.Context(), stored.Entries, []erasure.Row{{ID: listed[0]}}))
 

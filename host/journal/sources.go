@@ -60,7 +60,7 @@ func (s adminSourceStore) Read(ctx context.Context) ([]byte, sources.Facts, erro
 	if err != nil {
 		return nil, sources.Facts{}, err
 	}
-	running, err := s.a.HostRunning() // the record still lists a host that was killed
+	running, err := s.a.HostRunning() // check the lock too, because the record still lists a host that was killed
 	if !running {
 		facts.Live = nil
 	}

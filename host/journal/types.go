@@ -16,7 +16,7 @@ type Editor = journaltype.Editor
 // Entry is a stored retry or a scheduled message. See [journaltype.Entry].
 type Entry = journaltype.Entry
 
-// State is what is happening to an entry. See [journaltype.State].
+// State is the status of an entry, such as waiting or parked. See [journaltype.State].
 type State = journaltype.State
 
 // Filter selects entries. See [journaltype.Filter].
@@ -25,7 +25,7 @@ type Filter = journaltype.Filter
 // Result counts the entries that a change has matched. See [journaltype.Result].
 type Result = journaltype.Result
 
-// HeldKey is an order key whose later messages wait. See [journaltype.HeldKey].
+// HeldKey is an order key whose later messages are blocked. See [journaltype.HeldKey].
 type HeldKey = journaltype.HeldKey
 
 // Moved counts what [Admin.Move] has moved. See [journaltype.Moved].

@@ -53,8 +53,8 @@ func localWith(m core.Message, orderKey string) localretry.Entry {
 	return e
 }
 
-// expectErasure runs an erasure, and calls meanwhile between listing and deleting. It checks the listed
-// messages, and the outcome: the number of deleted messages, followed by the gaps.
+// expectErasure runs an erasure, and calls the function meanwhile between listing and deleting. It checks the
+// listed messages, and the outcome: the number of deleted messages, followed by the gaps.
 func (s *suite) expectErasure(q erase.Query, meanwhile func(), list, outcome string) {
 	s.Helper()
 	r, err := erase.Run(s.ctx, s.admin, q, func(erase.Report) error {
@@ -120,7 +120,7 @@ func checkEraseByKey(s *suite) {
 	equal(s, "held keys", len(s.lineLengths("a", "s")), 2)
 }
 
-// publishing returns a retry with the ordering key "k", which contains one pending publish for each of keys.
+// publishing returns a retry with the ordering key "k". The retry holds one pending publish for each given key.
 func publishing(keys ...string) localretry.Entry {
 	var all []stored.Outgoing
 	for _, key := range keys {

@@ -172,9 +172,8 @@ func checkConcurrentClaims(s *suite) {
 	equal(s, "LocalStats after all were removed", s.localStats(), nil)
 }
 
-// addAndDrain alternates between claiming entries and writing a batch. Each batch adds
-// one new entry and removes the claimed ones. It returns all claimed entries once none
-// is left to add or claim.
+// addAndDrain alternates between claiming entries and writing a batch. Each batch adds one new entry and
+// removes the claimed ones. When nothing is left to add or claim, it returns all the entries that it claimed.
 func addAndDrain(ctx context.Context, store localretry.Store, add []localretry.Entry) (claimed []localretry.Entry, err error) {
 	for len(claimed) < moreThanAPage {
 		got, err := store.ClaimLocal(ctx, newLocalClaim(2))

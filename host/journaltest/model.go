@@ -16,7 +16,7 @@ import (
 type model struct {
 	entries []*modelEntry // in the order they were added
 	letters []modelLetter // in the order they were added
-	groups  bool          // the store groups its entries by Awaits
+	groups  bool          // true if the store groups its entries by Awaits
 }
 
 // line identifies the entries that share a subscription and an order key. The endpoint
@@ -82,7 +82,7 @@ func (m *model) inGroup(subscription string, group core.Destination) []*modelEnt
 	return m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.groupOf(e) == group })
 }
 
-// waitingEntries returns a group's entries that are neither claimed nor held, in the order of a claim.
+// waitingEntries returns a group's entries that are neither claimed nor held, in the order a claim returns them.
 func (m *model) waitingEntries(subscription string, group core.Destination) []*modelEntry {
 	ready := slices.DeleteFunc(m.inGroup(subscription, group), func(e *modelEntry) bool { return m.state(e) != journal.StateWaiting })
 	if group.IsZero() {

@@ -37,7 +37,7 @@ func (s *suite) addHoldingLetter(at core.Destination, orderKey string) {
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: orderKey}}}))
 }
 
-// finishDue claims and removes the due entries of newName, and returns their names.
+// finishDue claims and removes the due entries of the subscription newName, and returns their message names.
 func (s *suite) finishDue() []string {
 	claimed := s.claimLocal(hugeLimit)
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
@@ -46,7 +46,7 @@ func (s *suite) finishDue() []string {
 
 func checkRenameMergesKeys(s *suite) {
 	s.addLocal(entryOf(newName, "done", "", 100))
-	s.finishDue() // claim a later due time first; the moved entries must still be found afterwards
+	s.finishDue() // a store that resumes claims after this late due time must still find the moved entries
 	other := core.Destination{Endpoint: "a", Name: "other"}
 	s.addHoldingLetter(oldName, "reserved")
 	s.addHoldingLetter(newName, "own")

@@ -28,12 +28,12 @@ func edgeCaseNames() []string {
 	return []string{"k", "K", "k ", "k\x00a", "k\x00b", "é", "e", "1", "name:k", `'"; -- \x00 % _ $1 {,}`, strings.Repeat("€", 85)}
 }
 
-// scheduleCopy returns the change that schedules c under a name, for timeAt(due).
+// scheduleCopy returns a schedule.Change that stores c under the given name, due at timeAt(due).
 func scheduleCopy(name string, c host.Copy, due int) schedule.Change {
 	return schedule.Change{Name: name, Message: &stored.Outgoing{Copy: published(c), Due: timeAt(due), Name: name}}
 }
 
-// published returns c without the fields that only a retry has.
+// published returns c as the application would publish it, without the fields that only a retry has.
 func published(c host.Copy) host.Copy { return stored.CopyOf(c.To.Endpoint, new(stored.FrameOf(&c))) }
 
 // named returns a change that schedules a message. name is both the schedule name and the message's name.

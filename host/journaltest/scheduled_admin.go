@@ -23,7 +23,7 @@ var scheduleAdminChecks = []check{
 	{"Scheduled/MoveWithTheirEndpoint", needsSchedule | needsLocal | needsRenamer, checkRenameScheduled},
 }
 
-// farAhead is a due time, for timeAt, that no run of the suite reaches.
+// farAhead is an argument for timeAt that gives a time so far in the future that it never becomes due.
 const farAhead = int(60 * year / time.Second)
 
 var allScheduled = journal.Filter{State: journal.StateScheduled}

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
-// suite is one subtest with its store. The interfaces that the store lacks are nil.
+// suite holds one subtest and its store. A field for an optional interface is nil if the store lacks it.
 type suite struct {
 	testing.TB
 	ctx    context.Context
@@ -88,8 +88,7 @@ func failOn(err error) {
 	}
 }
 
-// equal fails the subtest if got differs from want. The failure message starts with the
-// description in what.
+// equal fails the subtest if got differs from want. The argument what is the start of the failure message.
 func equal[T any](s *suite, what string, got, want T) {
 	s.Helper()
 	if d := difference(got, want); d != "" {
@@ -108,7 +107,7 @@ func (s *suite) expectError(what string, err, want error) {
 	}
 }
 
-// errorOf drops the result of a call.
+// errorOf returns only the error of a call that also returns a value.
 func errorOf[T any](_ T, err error) error { return err }
 
 // mapSlice returns the results of f for each element.

@@ -19,7 +19,7 @@ var waitChecks = []check{
 	{"Waits/EndWithErasure", needsLocal | needsWaits | needsErasure, checkErasureEndsWait},
 }
 
-// The destinations that entries await, in sorted order.
+// The destinations that the test entries wait for, in sorted order.
 var (
 	uplink      = core.Destination{Endpoint: "up"}
 	uplinkTopic = core.Destination{Endpoint: "up", Name: "t"}
@@ -30,7 +30,7 @@ func awaiting(to core.Destination, e localretry.Entry) localretry.Entry {
 	return e
 }
 
-// groupsByAwaits reports whether an empty store groups its entries by Awaits. It leaves the store empty.
+// groupsByAwaits reports whether the store groups its entries by Awaits. The store must be empty, and stays empty.
 func (s *suite) groupsByAwaits() bool {
 	s.addLocal(awaiting(uplink, localEntry("probe", "", 0)))
 	groups := len(s.waits()) > 0
@@ -56,14 +56,14 @@ func (s *suite) claimWaiting(to core.Destination, n int) []localretry.Entry {
 	return must(s.local.ClaimLocal(s.ctx, c))
 }
 
-// finishWaiting claims and removes the ready entries that await to, and returns their names.
+// finishWaiting claims and removes the ready entries that await the given destination, and returns their names.
 func (s *suite) finishWaiting(to core.Destination) []string {
 	claimed := s.claimWaiting(to, hugeLimit)
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
 	return mapSlice(claimed, localName)
 }
 
-// rescheduleOldest claims the oldest entry that awaits from, and reschedules it to await to.
+// rescheduleOldest claims the oldest entry that awaits the first destination, and makes it await the second.
 func (s *suite) rescheduleOldest(from, to core.Destination, due int) {
 	claimed := s.claimWaiting(from, 1)
 	equal(s, "number of entries from ClaimLocal", len(claimed), 1)

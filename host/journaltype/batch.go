@@ -74,8 +74,8 @@ type JournalClaim struct {
 // JournalStats describes the entries for one destination endpoint.
 type JournalStats struct {
 	Endpoint string
-	Waiting  int // entries without failures, leased or not, except those in Scheduled
-	Parked   int // entries with failures, leased or not
+	Waiting  int // the number of entries without failures, leased or not, except those counted in Scheduled
+	Parked   int // the number of entries with failures, leased or not
 	// NextDue is the earliest time at which Claim returns an entry.
 	NextDue time.Time
 	// Scheduled counts the entries without failures whose Copy has no Subscription. The application

@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// State says what is happening to an entry.
+// State is the status of an entry, such as waiting or parked.
 type State string
 
 // The states of an entry.
@@ -17,7 +17,7 @@ const (
 	StateWaiting    State = "waiting"    // not yet published or handled
 	StateParked     State = "parked"     // publishing failed, or the message was found damaged
 	StatePublishing State = "publishing" // a copy that a running host has claimed
-	StateHeld       State = "held"       // behind an earlier message or a dead letter of its order key
+	StateHeld       State = "held"       // blocked by an earlier message or a dead letter with the same order key
 	StateRunning    State = "running"    // a local retry that a running host has claimed
 	// StateScheduled is a message that the application has published for a later time. It is not a retry.
 	// A message that a broker move has taken from the old broker also has [Entry].Local set.
@@ -59,7 +59,7 @@ type Filter struct {
 	Subscription string
 	State        State
 	OrderKey     string // matches only local retries
-	MessageID    string // see core.Message.ID; a search for it reads all other matches
+	MessageID    string // see core.Message.ID; filtering by it scans every entry that matches the other fields
 }
 
 // Result counts the entries that matched in the RunNow or Cancel of an [Inspector].
@@ -87,7 +87,7 @@ type HeldKey struct {
 
 // Moved counts what journal.Admin.Move has moved.
 type Moved struct {
-	Retries     int // including held messages
+	Retries     int // the number of retries, including held messages
 	DeadLetters int
-	Scheduled   int // with or without a name
+	Scheduled   int // the number of scheduled messages, with or without a name
 }

@@ -14,7 +14,7 @@ type Problem struct {
 	Critical bool      `json:"critical,omitempty"`
 	Headline string    `json:"headline"` // such as "PostgreSQL is unreachable"
 	Since    time.Time `json:"since"`
-	Impact   string    `json:"impact"`          // the work that it blocks
+	Impact   string    `json:"impact"`          // which work the problem blocks
 	Advice   string    `json:"advice"`          // what to do
 	Error    string    `json:"error,omitempty"` // the latest error, up to 2 KiB
 	// Endpoint, Subscription and Destination say where the problem is. Each is empty if the
@@ -22,7 +22,7 @@ type Problem struct {
 	Endpoint     string `json:"endpoint,omitempty"`
 	Subscription string `json:"subscription,omitempty"`
 	Destination  string `json:"destination,omitempty"`
-	// Messages says where the journal has the messages concerned: "retries", "parked", "outbox",
+	// Messages names the part of the journal that holds the affected messages: "retries", "parked", "outbox",
 	// "scheduled" or "dead_letters". It is empty if they are in the broker or in memory.
 	Messages string `json:"messages,omitempty"`
 	// MessageID is set if the problem is a single message that keeps failing. Impact then names it too.

@@ -51,8 +51,8 @@ type Store interface {
 	// LocalStats describes each subscription that has entries or held keys. The host calls it
 	// after every batch and once a second, so it must not scan the entries.
 	LocalStats(ctx context.Context) ([]Stats, error)
-	// HeldKeys calls each for every order key of a subscription, with its number of entries. A dead letter
-	// that holds the key counts as one entry.
+	// HeldKeys calls the callback once for every order key of a subscription, with the key's number of entries.
+	// A dead letter that holds the key counts as one entry.
 	HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error
 
 	// CrashMarks returns the marks that SetCrashMark has left.
@@ -70,7 +70,7 @@ type Entry struct {
 	Subscription string
 	Message      core.Message
 	Due          time.Time
-	// Key, if not empty, is the same for all redeliveries of the message.
+	// Key is the entry's deduplication key. If not empty, it is the same for all redeliveries of the message.
 	Key string
 	// OrderKey, if not empty, orders the entry after earlier ones with the same key. It can contain any bytes.
 	OrderKey string
@@ -137,8 +137,8 @@ type Claim struct {
 type Stats struct {
 	Endpoint     string
 	Subscription string
-	Waiting      int // all entries, including claimed and held ones
-	Held         int // entries that wait behind another with their order key
+	Waiting      int // the number of entries, including claimed and held ones
+	Held         int // the number of entries that wait behind another with the same order key
 	HeldKeys     int // the number of order keys, including those held only by a dead letter
 	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
 	NextDue time.Time
@@ -150,6 +150,6 @@ type Stats struct {
 // Wait describes a subscription's entries that have the same Awaits.
 type Wait struct {
 	Awaits  core.Destination
-	Entries int  // including claimed and held ones
-	Ready   bool // at least one of the entries can be claimed now
+	Entries int  // the number of entries, including claimed and held ones
+	Ready   bool // true if at least one of the entries can be claimed now
 }
