@@ -16,9 +16,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// maxCarry is the maximum size of an encoded carry. It keeps a delivery within the plugin
-// protocol's size limit. A larger carry loses all its header types, so those headers are
-// republished as strings.
+// maxCarry is the maximum size of an encoded carry (see the type carry). It keeps a delivery within the plugin
+// protocol's size limit. Above it, the header types are dropped, so the headers are republished as strings.
 const maxCarry = 256 << 10
 
 // carry holds the parts of a delivery that string headers cannot represent: its original name, some
@@ -48,7 +47,7 @@ func (c carry) marshal() []byte {
 
 // restore gives a republished message the original's properties and header types.
 func (c carry) restore(p *amqp.Publishing, out *pluginapi.Outgoing) {
-	p.Priority = cmp.Or(p.Priority, c.Priority) // the publish option wins
+	p.Priority = cmp.Or(p.Priority, c.Priority) // a priority from the publish options takes precedence
 	if c.Timestamp != 0 {
 		p.Timestamp = time.Unix(c.Timestamp, 0)
 	}

@@ -21,7 +21,7 @@ func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) erro
 	switch {
 	case p.isDirectReply():
 		return faultf(core.FaultUnsupported, "a direct reply-to address is not a queue")
-	case p.exchange == "" && p.isReply: // auto_create makes no reply queue
+	case p.exchange == "" && p.isReply: // auto_create never creates a reply queue
 		return s.lookUp(ctx, findQueue(p.key), "there is no such queue; create it")
 	case s.settings.AutoCreate:
 		return nil
@@ -57,8 +57,8 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	return nil
 }
 
-// lookUp runs a passive declaration. If the queue or exchange does not exist, it returns a fault with
-// missing as its message.
+// lookUp runs a passive declaration. If the queue or exchange does not exist, it returns a fault whose
+// message is the last argument.
 func (s *session) lookUp(ctx context.Context, find func(*amqp.Channel) error, missing string) error {
 	// The client takes no context, but the request ends when the connection does. Use the consuming
 	// connection, because the broker stops reading the publishing one during an alarm.

@@ -131,7 +131,7 @@ func TestATemporarySubscriptionIsRefusedWhereItWouldTakeMessages(t *testing.T) {
 
 func TestALavinMQQueueIsReadIfItsTypeIsStated(t *testing.T) {
 	f := newFixture(t)
-	queue := f.queue("q", "stream") // like a LavinMQ queue, a stream does not refuse the plugin's type check
+	queue := f.queue("q", "stream") // a stream stands in for a LavinMQ queue, because neither fails the plugin's check of the queue type
 	proxy := tcpproxy.Start(t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
 		chunk := make([]byte, 4096)
 		n, err := from.Read(chunk)

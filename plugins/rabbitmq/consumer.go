@@ -28,33 +28,33 @@ type consumer struct {
 	source  *source
 	ch      *amqp.Channel
 	closed  chan *amqp.Error
-	arrived chan struct{} // wakes fetch when a message arrives
+	arrived chan struct{} // wakes the goroutine that waits for messages when one arrives
 	pumps   sync.WaitGroup
 
-	misfit         chan struct{} // wakes regulate when the prefetch should change
+	misfit         chan struct{} // wakes the regulate goroutine when the prefetch should change
 	regulating     sync.WaitGroup
 	stopRegulating context.CancelFunc
-	sharing        sharing // used only by regulate, once the first AMQP consumer has started
+	sharing        sharing // how the queue divides its messages; once consuming, only the regulate goroutine uses it
 
-	consuming atomic.Bool // the first AMQP consumer has started
+	consuming atomic.Bool // true once the first AMQP consumer has started
 
-	// settling prevents acks from being sent while resize changes the prefetch. Lock it before mu.
+	// The mutex settling blocks acks while the method resize changes the prefetch. Lock it before mu.
 	settling sync.Mutex
-	// calling is held during requests on ch, because the client cannot match concurrent requests to
-	// their answers. It is a channel, so that waiting can be canceled. Take it after settling.
+	// calling is a lock that is held during requests on ch, because the client cannot match concurrent requests
+	// to their answers. It is a channel, so that waiting can be canceled. Take it after c.settling.
 	calling chan struct{}
 
 	mu          sync.Mutex
 	generation  int    // the number of the current AMQP consumer; see resize
 	prefetch    int    // the prefetch count of the current AMQP consumer
 	minPrefetch int    // how many messages the workers handle at once
-	fixed       bool   // the prefetch must not change
-	ordered     bool   // the host keeps key order
+	fixed       bool   // true if the prefetch must not change
+	ordered     bool   // true if the host keeps key order
 	firstTag    uint64 // the lowest delivery tag that the current AMQP consumer can have
-	probeTag    uint64 // the delivery tag of the message that probe received, if any
+	probeTag    uint64 // the delivery tag of the message that c.probe received, if any
 	lastTag     uint64
 	lastAttempt uint32    // the attempt number of the message with lastTag
-	unacked     []arrival // in ascending order of tags
+	unacked     []arrival // the unacked deliveries, in ascending order of tags
 	size        int       // moving average of the message size in bytes
 	buffer      []pluginapi.Delivery
 	demand      demand
@@ -89,7 +89,7 @@ func (r *reader) newConsumer() (*consumer, error) {
 	}, nil
 }
 
-// update calls change with c.mu held.
+// update calls the given function with c.mu held.
 func (c *consumer) update(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,7 +231,7 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 }
 
 // startOnDemand starts the first AMQP consumer, unless it has been started. It runs only once the host asks for
-// messages, so that a failed startup or a pause does not raise their delivery counts.
+// messages, so that a failed startup or a pause does not raise any message's delivery count.
 func (c *consumer) startOnDemand(ctx context.Context, room pluginapi.Room) error {
 	if c.consuming.Load() {
 		return nil
@@ -255,8 +255,8 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	return len(batch) > 0
 }
 
-// take removes up to room deliveries from the buffer, and records how long they waited there. If the buffer is
-// empty, it records that the host is waiting.
+// take removes up to the given number of deliveries from the buffer, and records how long they waited there.
+// If the buffer is empty, it records that the host is waiting.
 func (c *consumer) take(room int) []pluginapi.Delivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -273,8 +273,8 @@ func (c *consumer) take(room int) []pluginapi.Delivery {
 	return batch
 }
 
-// close closes the channel, so that the broker requeues the unacked messages. It does not cancel the
-// consumer first, because a standby consumer would then get later messages ahead of those.
+// close closes the channel, so that the broker requeues the unacked messages. It does not cancel the consumer
+// first, because a standby consumer would then get later messages before the requeued ones.
 func (c *consumer) close() {
 	c.stopRegulating()
 	c.regulating.Wait()
@@ -285,7 +285,7 @@ func (c *consumer) close() {
 	if len(c.buffer) > 0 && c.ch.IsClosed() {
 		c.session.overfetched.Store(c.sub.ID, nil)
 	}
-	c.generation++ // so that pump does not report the close as a failure
+	c.generation++ // this keeps c.pump from reporting the close as a failure
 	c.mu.Unlock()
 	if received && c.source.QueueType == quorum {
 		c.flushAcks(replaced)
@@ -297,14 +297,14 @@ func (c *consumer) close() {
 // flushAcks waits for a quorum queue to apply the channel's acks. The broker buffers them while the
 // queue is busy, and loses them if the channel closes first.
 func (c *consumer) flushAcks(replaced bool) {
-	// If the prefetch is used up again, the queue has applied the current AMQP consumer's acks. That
-	// proves nothing about the consumers that it replaced.
+	// If the broker has refilled the prefetch, the queue has applied the current AMQP consumer's acks. That proves
+	// nothing about the acks of earlier AMQP consumers on this channel.
 	if c.awaitLastDeliveries() && !replaced {
 		return
 	}
-	// Starting a consumer makes a round trip to the queue. With its low priority, it takes a
-	// message only if the current consumer can take no more. That message keeps its place, unless
-	// the queue is so slow that acks are still buffered.
+	// Start a consumer only to force a round trip to the queue. Its priority is low, so it gets a message only if
+	// the current consumer can take no more. That message keeps its place in the queue, unless the queue is so
+	// slow that acks are still buffered.
 	_, _ = c.start("longshore-flush", 1, -1)
 }
 

@@ -48,7 +48,7 @@ func parseServers(list settings.URL) ([]server, error) {
 	for text := range strings.SplitSeq(string(list), ",") {
 		text = strings.TrimSpace(text)
 		uri, err := amqp.ParseURI(text)
-		u, _ := url.Parse(text) // if this fails, so has ParseURI
+		u, _ := url.Parse(text) // if url.Parse fails, ParseURI has failed too and reports the error
 		if err != nil || u.Hostname() == "" || uri.Port < 1 || uri.Port > 65535 || len(uri.Vhost) > maxShortString ||
 			u.Fragment != "" || strings.Contains(u.EscapedPath()+u.RawQuery, "@") {
 			return nil, invalid("url", fmt.Sprintf("server %d is not a valid AMQP URL", len(servers)+1),
@@ -133,7 +133,7 @@ func connect(ctx context.Context, set *settings.Settings, s server, name string)
 		err = ctx.Err()
 	}
 	if err != nil {
-		_ = socket.Close() // the client leaves it open after a refused login
+		_ = socket.Close() // the AMQP client leaves the socket open after a refused login
 		return nil, loginError("connect to "+address, s.Vhost, password, err)
 	}
 	c := &connection{Connection: conn, socket: socket, closed: conn.NotifyClose(make(chan *amqp.Error, 1))}

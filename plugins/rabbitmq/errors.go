@@ -39,7 +39,7 @@ func channelException(err error) *amqp.Error {
 // reply text, because the broker uses the same reply code for a queue whose node is down.
 func isMissing(err error) bool {
 	e := channelException(err)
-	return e != nil && e.Code == amqp.NotFound && (strings.HasPrefix(e.Reason, "NOT_FOUND - no ") || strings.Contains(e.Reason, "' doesn't exist")) // RabbitMQ, LavinMQ
+	return e != nil && e.Code == amqp.NotFound && (strings.HasPrefix(e.Reason, "NOT_FOUND - no ") || strings.Contains(e.Reason, "' doesn't exist")) // the first wording is RabbitMQ's, the second LavinMQ's
 }
 
 // classify converts a channel exception to a fault, with a suggested fix if one is known. It

@@ -39,9 +39,9 @@ func isBuiltIn(exchange string) bool { return strings.HasPrefix(exchange, "amq."
 // exchangeType returns the type of an exchange, or "" if the broker does not reveal it. It needs the
 // configure permission.
 //
-// AMQP has no request for an exchange's type, so this declares the exchange in a way that RabbitMQ
-// always refuses. It compares the type first, and then the arguments. The invalid argument also keeps
-// it from creating a missing exchange.
+// AMQP has no request for an exchange's type, so this sends a declaration that RabbitMQ always refuses, and
+// reads the type from the error. RabbitMQ compares the type before the arguments. The invalid argument also keeps
+// the broker from creating a missing exchange.
 func (c *connection) exchangeType(name string) string {
 	if c.isLavinMQ() {
 		return ""

@@ -127,7 +127,7 @@ func (f *fixture) get(queue string) (d amqp.Delivery) {
 		f.check(err)
 		return ok
 	})
-	delete(d.Headers, "x-delivery-count") // RabbitMQ 3 adds it to a first delivery
+	delete(d.Headers, "x-delivery-count") // RabbitMQ 3 adds this header even to a first delivery
 	return d
 }
 
@@ -189,7 +189,7 @@ func (f *fixture) subscribeAndAsk(queue string) pluginapi.Subscription {
 	return sub
 }
 
-// initialPrefetch returns the prefetch with which one worker starts on the fixture's type of queue.
+// initialPrefetch returns the starting prefetch of a subscription with one worker, for the fixture's queue type.
 func (f *fixture) initialPrefetch() int {
 	if version, _ := f.client.Properties["version"].(string); strings.HasPrefix(version, "3.") && f.set.QueueType != "classic" {
 		return 18

@@ -22,7 +22,7 @@ import (
 
 const consumerTimeout = 2 * time.Second
 
-// These tests restart and reconfigure a broker. They share one, because it is slow to start.
+// These subtests restart and reconfigure a broker. They share one broker, because it is slow to start.
 func TestBrokerLimits(t *testing.T) {
 	t.Parallel()
 	server := daemon.Start(t, rabbitmqbroker.Config{}.Setup)
@@ -117,7 +117,7 @@ func testPause(f *fixture) {
 	s.Stop()
 }
 
-// No message is lost while the circuit breaker stays open for more redeliveries than the queue's limit allows.
+// No message is lost if the circuit breaker stays open long enough to exceed the queue's delivery limit.
 func testProbingBreaker(f *fixture) {
 	const n, defaultDeliveries = 5, 21
 	queue := f.queue("q", "quorum")
@@ -147,7 +147,7 @@ func testProbingBreaker(f *fixture) {
 	s.ExpectCleanExit()
 }
 
-// No message is lost while the dead-letter queue is missing for more redeliveries than the queue's limit allows.
+// No message is lost if the dead-letter queue is missing long enough to exceed the source queue's delivery limit.
 func testMissingDeadLetterQueue(f *fixture) {
 	const n, defaultDeliveries = 10, 21
 	queue, dead := f.queue("q", "quorum"), f.prefix+"dead"

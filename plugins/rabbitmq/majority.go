@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// quietTime is how long a session must see no delivery and no confirm before it checks the
-	// cluster. A check counts as activity, so an idle session checks once in two such periods.
+	// quietTime is how long a session must see no delivery and no confirm before it checks the cluster's
+	// majority. A check counts as activity, so an idle session checks once every two quietTimes.
 	quietTime = 5 * time.Second
 	// electionTime is how long a majority check may take while the cluster replaces one failed node.
 	electionTime = 8 * time.Second
-	// checkTimeout exceeds the 30 seconds after which the broker itself gives up on a majority check.
+	// checkTimeout limits a majority check. It exceeds the 30 seconds after which the broker itself gives up.
 	checkTimeout = 40 * time.Second
 	// checkKey is the routing key of the binding that a majority check removes. No such binding exists.
 	checkKey = "longshore-majority-check"
@@ -33,14 +33,14 @@ const (
 // check is therefore a change without effect: it removes a binding that does not exist. It has its
 // own connection, because the broker closes the connection when such a request times out.
 type majority struct {
-	active atomic.Bool // there was a delivery or confirm since watchCluster last woke up
-	// lost holds a fault once a check is overdue, until one is answered. The endpoint's next session
-	// inherits it, because a node in a minority also accepts new connections.
+	active atomic.Bool // true if there was a delivery or confirm since watchCluster last woke up
+	// lost holds a fault from when a majority check is overdue until the broker answers one. The endpoint's next
+	// session inherits the fault, because a node in a minority also accepts new connections.
 	lost *atomic.Pointer[core.Fault]
 
-	// These are used only by dial, and then by watchCluster.
-	conn    *connection // nil until it is needed
-	refused bool        // the user lacks the permissions for the check
+	// These fields need no lock, because only dial uses them at first, and only watchCluster afterwards.
+	conn    *connection // the connection for majority checks; nil until it is needed
+	refused bool        // true if the user lacks the permissions for the check
 }
 
 // noteActivity records a delivery or a confirm, which makes the next majority check unnecessary.
@@ -50,8 +50,8 @@ func (m *majority) noteActivity() {
 	}
 }
 
-// awaitMajority returns an error if an earlier session has found the majority lost, and this server
-// does not answer a check either.
+// awaitMajority returns an error if an earlier session found that the cluster had lost its majority, and this
+// server does not answer a majority check either.
 func (s *session) awaitMajority(ctx context.Context, to server) error {
 	m := &s.majority
 	lost := m.lost.Load()
@@ -143,7 +143,7 @@ func (m *majority) await(ctx context.Context, conn *connection, request func() e
 			m.lost.Store(transientf(core.FaultUnavailable,
 				"RabbitMQ does not answer a request that needs a majority of its nodes; most of them may be down or cut off"))
 		case <-ctx.Done():
-			_ = conn.socket.Close() // the only way to interrupt the client
+			_ = conn.socket.Close() // closing the socket is the only way to interrupt the AMQP client
 			return errors.Join(ctx.Err(), <-answered)
 		}
 	}

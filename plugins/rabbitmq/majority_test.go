@@ -23,8 +23,8 @@ func isMethod(chunk []byte, method byte) bool {
 	return len(chunk) > header && bytes.HasPrefix(chunk[header:], []byte{0, classQueue, 0, method})
 }
 
-// startThrough starts a service that reads an empty queue, through a proxy that passes each
-// chunk to change.
+// startThrough starts a service that reads an empty queue through a proxy. The proxy calls the function change
+// on each chunk of data, which may modify it.
 func (f *fixture) startThrough(change func(chunk []byte)) (s *servicetest.Service, queue string, proxy *tcpproxy.Proxy) {
 	queue = f.queue("q", "quorum")
 	proxy = tcpproxy.Start(f.t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {

@@ -38,7 +38,7 @@ const (
 	userHeader = "amqp-user-id"
 )
 
-// propertyHeaders are the headers that map to properties, in the order of [properties].
+// propertyHeaders are the headers that map to AMQP properties, in the order of the function properties.
 var propertyHeaders = [...]string{"content-type", "content-encoding", "correlation-id", "reply-to", core.IDHeader, "amqp-type", "amqp-app-id"}
 
 func properties(p *amqp.Publishing) [len(propertyHeaders)]*string {
@@ -57,8 +57,8 @@ func safeName(name string) string {
 	return name
 }
 
-// decode converts an AMQP delivery. copied is true if the host may retry the message by publishing
-// a copy.
+// decode converts an AMQP delivery. The argument copied is true if the host may retry the message by
+// republishing it.
 func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	out := pluginapi.Delivery{Attempt: 1, PublishedAt: d.Timestamp}
 	m, kept := &out.Message, carry{Priority: d.Priority, Expiration: d.Expiration}
@@ -203,7 +203,7 @@ func formatValue(value any) []byte {
 	case amqp.Decimal:
 		return fmt.Appendf(nil, "%de-%d", v.Value, v.Scale)
 	case amqp.Table, []any:
-		if text, err := json.Marshal(v); err == nil { // it fails for NaN
+		if text, err := json.Marshal(v); err == nil { // Marshal fails for NaN
 			return text
 		}
 	}

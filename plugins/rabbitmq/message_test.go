@@ -54,8 +54,8 @@ func TestDeliveryHasNoRepeatedHeaderThatWouldKeepItFromBeingRetried(t *testing.T
 	}
 }
 
-// encode must tolerate any carry, because it can come from an old journal or from another
-// transport.
+// The function encode must tolerate any bytes in Carry (the plugin's opaque data), because they can come
+// from an old journal or from another transport.
 func FuzzCarry(f *testing.F) {
 	f.Add(decode(&amqp.Delivery{Priority: 1, Headers: amqp.Table{"h": []any{int8(1), amqp.Table{"d": amqp.Decimal{}}}}}, true).Carry, "1")
 	f.Add([]byte(`{"typed": [{"n": "aA==", "t": "time"}]}`), "")

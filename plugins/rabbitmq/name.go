@@ -49,8 +49,7 @@ func checkName(path, name string) error {
 	return nil
 }
 
-// matches reports whether r, as a binding on a topic exchange, matches messages published to the
-// route to.
+// matches reports whether r, as a binding on a topic exchange, matches messages published to the given route.
 func (r route) matches(to route) bool {
 	if r.exchange != to.exchange {
 		return false

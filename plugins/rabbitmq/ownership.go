@@ -9,17 +9,17 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// minOwnership is the shortest time for which ownership is confirmed. It applies near and after the
-// consumer timeout. Refusing to confirm instead would stall the subscription permanently if the
-// broker's timeout is longer than the declared one.
+// minOwnership is the shortest time for which the plugin tells the host that it still owns its deliveries. It
+// applies near and after the declared consumer timeout. Reporting no ownership there would stall the subscription
+// permanently if the broker's real timeout is longer.
 const minOwnership = time.Second
 
-// confirm checks that the broker has not requeued the deliveries, and returns how long it will keep
-// them for a silent consumer. The broker requeues them by closing the channel, so any answer on the
-// channel shows that it has not.
+// confirm checks that the broker has not requeued the deliveries, and returns how long they would stay with this
+// consumer if it lost contact. The broker requeues by closing the channel, so any answer on the channel shows
+// that the deliveries are still valid.
 func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
 	c.update(func() {
-		c.ordered = true // the host calls confirm only if it keeps key order
+		c.ordered = true // the host calls this method only if it keeps key order
 		c.reviewPrefetch()
 	})
 	select {
@@ -46,8 +46,8 @@ func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
 	}
 }
 
-// ownershipLeft returns the time until the broker could close the channel of a consumer that falls
-// silent now. It does so at the heartbeat timeout, or when a delivery reaches the consumer timeout.
+// ownershipLeft returns how soon the broker could close the channel if this consumer lost contact now. The
+// broker closes it at the heartbeat timeout, or when a delivery reaches the consumer timeout.
 func (c *consumer) ownershipLeft() time.Duration {
 	heartbeat := c.session.consuming.Config.Heartbeat
 	// A delivery may have been in transit for about a heartbeat timeout before it arrived.

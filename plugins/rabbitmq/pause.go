@@ -20,8 +20,8 @@ const (
 
 // setDemand begins or ends a pause. A long pause returns the prefetched messages to the queue.
 //
-// A classic queue keeps its consumer, because the broker deletes an auto-delete queue without one. It
-// has no delivery limit that waiting could use up.
+// On a classic queue the consumer stays, because the broker deletes an auto-delete queue without consumers.
+// A classic queue also has no delivery limit that a long pause could use up.
 func (r *reader) setDemand(ctx context.Context, wanted bool) {
 	r.endPause()
 	if wanted || r.source.QueueType != quorum {
@@ -65,8 +65,8 @@ func (c *consumer) mayReturn(pause time.Duration) bool {
 	if slices.ContainsFunc(c.unacked, func(a arrival) bool { return a.redelivered }) {
 		return false
 	}
-	// A handover waits for running handlers and blocks the other workers meanwhile. Start one only if the
-	// host has no messages, or the pause has lasted twice as long as the slowest ack.
+	// Taking messages back from the host waits for running handlers, and blocks the other workers meanwhile. Do it
+	// only if the host has no messages, or the pause has lasted twice as long as the slowest ack.
 	hostIsEmpty := len(c.unacked) == len(c.buffer)
 	return hostIsEmpty || c.pace.slowest > 0 && pause > 2*c.pace.slowest
 }

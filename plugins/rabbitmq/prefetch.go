@@ -22,8 +22,8 @@ const (
 	maxPrefetch   = 1<<16 - 1 // AMQP's limit
 	usualWindow   = 1024      // assumed if the host does not report its window
 
-	// maxReadAhead limits how long the prefetched messages may take to handle, up to a tenth of the
-	// consumer timeout. The prefetch shrinks once a message has waited staleReadAheads times as long.
+	// maxReadAhead limits the prefetch to this much work, or to a tenth of the consumer timeout if that is less.
+	// The prefetch shrinks once a message has waited staleReadAheads times that limit.
 	maxReadAhead    = time.Second
 	staleReadAheads = 4
 	// minSamples is the minimum number of acks to measure, so that one quick job does not raise the prefetch.
@@ -33,16 +33,16 @@ const (
 // pace measures the time from the arrival of messages to their acks.
 type pace struct {
 	last     time.Duration // the time from arrival to ack, for the latest ack
-	slowest  time.Duration // the longest such time
+	slowest  time.Duration // the longest time from arrival to ack
 	fit      int           // how many messages can be handled within consumer.readAhead; 0 if unknown
 	buffered time.Duration // how long the first message of the latest fetch had waited in the buffer
 
-	// The current sample, which ends after as many acks as the prefetch count.
+	// The number of acks in the current sample, and its slowest ack. A sample spans as many acks as the prefetch.
 	acks    int
 	longest time.Duration
 }
 
-// demand describes the fetch that is waiting for a message. It is zero if there is none.
+// demand describes the host's pending request for messages. It is zero if the host is not waiting.
 type demand struct {
 	room  int
 	since time.Time
@@ -53,11 +53,11 @@ func (c *consumer) setFirstPrefetch(room int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.minPrefetch = max(c.sub.Workers, 1)
-	if c.sub.Batch { // the batch size is known only from the room that the host offers
+	if c.sub.Batch { // the batch size is known only from how many messages the host asks for
 		c.minPrefetch = room
 	}
 	size := min(c.minPrefetch, room)
-	// RabbitMQ 3 may not allow the prefetch to grow; see resize.
+	// RabbitMQ 3 may not allow the prefetch to grow later (see c.resize), so start with a larger one there.
 	_, overfetched := c.session.overfetched.LoadAndDelete(c.sub.ID)
 	if c.source.QueueType == quorum && c.session.consuming.isVersion3() && !overfetched {
 		size = 2*c.minPrefetch + sparePrefetch
@@ -88,7 +88,7 @@ func (c *consumer) prefetchUsedUp() bool {
 	return len(current) >= c.prefetch
 }
 
-// timeAcks records n acks. tag identifies the one that has taken longest.
+// timeAcks updates c.pace for n acks. tag is the delivery tag of the slowest of them.
 func (c *consumer) timeAcks(tag uint64, n int) {
 	i, found := slices.BinarySearchFunc(c.unacked, tag, compareTag)
 	if !found {
@@ -110,8 +110,8 @@ func (c *consumer) timeAcks(tag uint64, n int) {
 
 func (p *pace) restartRound() { p.acks, p.longest = 0, 0 }
 
-// nextPrefetch returns the prefetch of the AMQP consumer that should replace the current one, or 0 to keep
-// the current one. If early is true, it is too soon to decide, and the caller asks again after probeInterval.
+// nextPrefetch returns the prefetch for a replacement AMQP consumer, or 0 to keep the current consumer. The
+// second result is true if it is too soon to decide. The caller then asks again after probeInterval.
 func (c *consumer) nextPrefetch() (size int, early bool) {
 	if c.fixed || c.generation == 0 {
 		return 0, false
@@ -149,7 +149,7 @@ func (c *consumer) prefetchForRoom() (size int, early bool) {
 	if (longJobs || c.pace.last > c.readAhead()) && time.Since(c.demand.since) < probeInterval {
 		return 0, true // wait: with long jobs, an ack usually comes soon and brings the next message
 	}
-	if longJobs { // the new AMQP consumer gets its whole prefetch on top of the unacked messages
+	if longJobs { // keep it small, because the new AMQP consumer's prefetch comes on top of the unacked messages
 		return max(c.minPrefetch, c.demand.room), false
 	}
 	return max(c.window(), c.prefetchForPace(maxPrefetch)), false
@@ -158,7 +158,7 @@ func (c *consumer) prefetchForRoom() (size int, early bool) {
 // prefetchForPace returns the next prefetch if the host is waiting for messages in transit.
 func (c *consumer) prefetchForPace(limit int) int {
 	size := min(c.pace.fit, 2*c.window()+sparePrefetch, limit)
-	if size <= c.prefetch+c.prefetch/4 { // too little to be worth a new AMQP consumer
+	if size <= c.prefetch+c.prefetch/4 { // the increase is too small to be worth a new AMQP consumer
 		return 0
 	}
 	return size

@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// shortTimeout declares a consumer timeout so short that slowJob counts as a long job, and one second as a
-// long pause.
+// shortTimeout sets a consumer timeout so short that the plugin treats slowJob as a long job, and one second
+// as a long pause.
 var shortTimeout = settings.SubscribeOptions{ConsumerTimeout: core.Duration(time.Second)}
 
 const slowJob = 150 * time.Millisecond
@@ -46,7 +46,7 @@ func (f *fixture) startBlocked(queue string, rules ...host.Rule) *servicetest.Se
 
 func stopBlocked(s *servicetest.Service) {
 	s.Cancel()
-	_ = s.Wait() // it reports the canceled handlers
+	_ = s.Wait() // the error only reports that the handlers were canceled
 }
 
 // keepOrder returns rules that give all messages one key and keep them in order.
@@ -109,7 +109,7 @@ func TestThePrefetchFollowsThePaceOfAcks(t *testing.T) {
 	}
 	f.inject("", queue, numbered(50)...) // keeps the queue from running empty during the test
 	waittest.Until(t, "the prefetch has grown", func() bool { return !work(0) })
-	// Each job alone must be slow enough to shrink the prefetch, which on a busy machine may have grown only to two.
+	// On a busy machine the prefetch may have grown only to two, so use jobs slow enough for one alone to shrink it.
 	waittest.Until(t, "the prefetch has shrunk", func() bool { return work(3 * slowJob) })
 }
 

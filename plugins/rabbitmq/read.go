@@ -16,17 +16,17 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// reader is one call of Read.
+// reader holds the state of one call of Read.
 type reader struct {
 	session  *session
 	sub      *driver.Subscription
 	source   *source
 	bound    *boundQueue
-	consumer atomic.Pointer[consumer] // replaced by a long pause
-	unseen   int                      // consecutive backlog queries that showed no consumer
+	consumer atomic.Pointer[consumer] // the current consumer; a long pause replaces it
+	unseen   int                      // the number of consecutive backlog queries that showed no consumer
 
 	pausing     sync.WaitGroup
-	cancelPause context.CancelFunc // nil before the first pause
+	cancelPause context.CancelFunc // ends the current pause; nil before the first pause
 }
 
 // Read consumes a queue on a dedicated channel. When it closes the channel, the broker requeues the
@@ -95,8 +95,8 @@ func (s *session) claim(sub *driver.Subscription, queue string) (release func(),
 	}, nil
 }
 
-// backlog returns the number of ready messages in the queue. AMQP does not report the number of
-// unacked messages. It also reports a queue that is deleted or has no leader.
+// backlog returns the number of ready messages in the queue, because AMQP does not report unacked ones.
+// backlog also detects a queue that is deleted or has no leader.
 func (r *reader) backlog(ctx context.Context) (int, error) {
 	queue, consuming := r.source.queue, r.consumer.Load().consuming.Load()
 	q, err := r.session.inspect(ctx, queue)
@@ -113,7 +113,7 @@ func (r *reader) backlog(ctx context.Context) (int, error) {
 	if q.Consumers == 0 && consuming {
 		err := transientf(core.FaultUnavailable, "the broker reports no consumers for queue %q, although this one is open; the queue may have no leader", queue)
 		r.unseen++
-		if r.unseen > 1 { // a busy leader can miss one query
+		if r.unseen > 1 { // require two such answers, because a busy leader can miss one query
 			r.sub.SetProblem(err)
 		}
 		return 0, err

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// probeTimeout is how long probe waits for a message. It allows for a quorum queue's replica
+	// probeTimeout is how long consumer.probe waits for a message. It allows for a quorum queue's replica
 	// that lags behind its leader.
 	probeTimeout = 500 * time.Millisecond
 	// probeInterval is the time between tries to change the prefetch while the queue has no ready
@@ -22,8 +22,8 @@ const (
 	// resizeTimeout is how long resize waits for the broker. It exceeds the time that the majority
 	// check takes, so that the reconnect avoids a node in a minority.
 	resizeTimeout = 25 * time.Second
-	// successorPriority makes the broker activate our new consumer instead of another replica's.
-	// Only a queue with a single active consumer gets it. On other queues, it would take messages
+	// successorPriority is the consumer priority that makes the broker activate our new consumer instead of another
+	// replica's. It is used only on a queue with a single active consumer. On other queues, it would take messages
 	// away from the other replicas.
 	successorPriority = 1
 )
@@ -37,14 +37,14 @@ const (
 	singleActive           // one consumer gets all messages until it is canceled
 )
 
-// reviewPrefetch wakes regulate if the prefetch should change. The caller must hold c.mu.
+// reviewPrefetch wakes the regulate goroutine if the prefetch should change. The caller must hold c.mu.
 func (c *consumer) reviewPrefetch() {
 	if size, early := c.nextPrefetch(); size > 0 || early {
 		monitor.Signal(c.misfit)
 	}
 }
 
-// regulate changes the prefetch whenever it no longer fits, until ctx is done.
+// regulate adjusts the prefetch whenever it is too small or too large, until ctx is done.
 func (c *consumer) regulate(ctx context.Context) {
 	for {
 		select {
@@ -66,7 +66,7 @@ func (c *consumer) regulate(ctx context.Context) {
 		if postponed && !backoff.Sleep(ctx, probeInterval) {
 			return
 		}
-		if usedUp && (size > 0 || postponed) { // check again, because no delivery will arrive to trigger a check
+		if usedUp && (size > 0 || postponed) { // poll, because with the prefetch used up no delivery will arrive to trigger a check
 			monitor.Signal(c.misfit)
 		}
 	}
@@ -93,7 +93,7 @@ func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
 	}
 	c.calling <- struct{}{}
 	defer func() { <-c.calling }()
-	if c.sharing == unknownSharing { // the probe can bring a message, so decide again afterwards
+	if c.sharing == unknownSharing { // c.probe can receive a message, so decide again after it
 		c.sharing, err = c.probe()
 		return c.sharing == unknownSharing, err
 	}
@@ -120,9 +120,9 @@ func (c *consumer) countReady() (int, error) {
 	return q.Messages, err
 }
 
-// probe finds out whether the queue has a single active consumer, which AMQP has no request for. It
-// adds a second consumer for a moment. If that gets nothing although messages are ready, it is a
-// standby. The result is unknownSharing if no message is ready.
+// probe finds out whether the queue has a single active consumer, which AMQP has no request for. It adds a
+// second consumer for a moment. If that consumer gets nothing although messages are ready, the queue has a single
+// active consumer. The result is unknownSharing if no message is ready.
 //
 // The prefetch must be used up, and the caller must hold c.settling and c.calling.
 func (c *consumer) probe() (sharing, error) {
@@ -156,7 +156,7 @@ func (c *consumer) probe() (sharing, error) {
 	if err := c.ch.Cancel(tag, false); err != nil {
 		return unknownSharing, err
 	}
-	for d := range deliveries { // a message that arrived after the timeout
+	for d := range deliveries { // collect any message that arrived after the timeout
 		c.addProbed(&d)
 		found = competing
 	}

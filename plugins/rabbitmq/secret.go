@@ -35,7 +35,7 @@ func (c *connection) renewSecret(ctx context.Context, set *settings.Settings, cu
 			continue
 		}
 		if err := c.UpdateSecret(latest, "password_file has changed"); err != nil {
-			_ = c.socket.Close() // so that the next connection logs in with the new secret
+			_ = c.socket.Close() // force a reconnect, which logs in with the new secret
 			return
 		}
 		current = latest

@@ -58,7 +58,7 @@ func startOAuth(t *testing.T) (*daemon.Server, issuer) {
 	return daemon.Start(t, config.Setup), issuer{t: t, key: key, path: dir + "/token"}
 }
 
-// issue replaces the file with a token that may read and configure everything, and write to one exchange.
+// issue writes a new token to the file. The token may read and configure everything, but write only to exchange.
 func (i issuer) issue(exchange string) {
 	claims, err := json.Marshal(object{
 		"sub": "app", "aud": "rabbitmq", "exp": time.Now().Add(time.Hour).Unix(),
@@ -73,8 +73,8 @@ func (i issuer) issue(exchange string) {
 	}
 }
 
-// The tokens differ in their permissions instead of their expiry, which shows which one is in use
-// without a race against the clock.
+// The tokens differ in their permissions, not their expiry. The test can then tell which token is in use
+// without depending on timing.
 func TestRotatedTokensReachOpenConnections(t *testing.T) {
 	t.Parallel()
 	server, tokens := startOAuth(t)

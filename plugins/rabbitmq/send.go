@@ -23,12 +23,12 @@ type publication struct {
 	route
 	message   amqp.Publishing
 	isReply   bool
-	optional  bool // the broker may discard it if no queue takes it
+	optional  bool // true if the broker may discard the message when no queue is bound for it
 	index     int
 	done      func(int, pluginapi.Receipt)
 	confirm   *amqp.DeferredConfirmation
-	returned  bool // the broker returned it as unroutable
-	ambiguous bool // the broker returned either this message or another with the same key and payload
+	returned  bool // true if the broker returned the message as unroutable
+	ambiguous bool // true if the broker returned either this message or another with the same key and payload
 }
 
 func (p *publication) finish(err error) { p.done(p.index, driver.Receipt(err)) }

@@ -38,13 +38,13 @@ type sender struct {
 	ch       *amqp.Channel
 	closed   chan *amqp.Error
 	returns  chan amqp.Return
-	inFlight []*publication // in the order sent
+	inFlight []*publication // the unconfirmed messages, in the order sent
 
-	exists       bool // auto_create can be skipped for the destination
+	exists       bool // true once the destination is known to exist, so that auto_create can be skipped
 	acceptedKeys map[string]bool
 	acceptedSize int
 	wasDenied    bool
-	byHeaders    *bool // the exchange routes by headers; nil until the broker has returned a message
+	byHeaders    *bool // whether the exchange routes by headers; nil until the broker has returned a message
 }
 
 func (s *sender) send(p *publication) {
@@ -91,7 +91,7 @@ func (s *sender) open(p *publication) (err error) {
 	case s.exists || !set.AutoCreate:
 	case p.exchange != "":
 		err = conn.createExchange(p.exchange)
-	case !p.isReply && !p.isDirectReply(): // never create a reply queue: if it is missing, its client is gone
+	case !p.isReply && !p.isDirectReply(): // never create a reply queue: if it is missing, the requester is gone
 		_, err = conn.createQueue(p.key, set.QueueType, createdDeliveryLimit)
 	}
 	s.exists = err == nil
@@ -153,8 +153,8 @@ func (s *sender) awaitOldest() {
 	p.finish(err)
 }
 
-// routesByHeaders reports whether the exchange is a headers exchange. An unroutable message is then
-// at fault itself, and must not make the host delay the exchange's other messages.
+// routesByHeaders reports whether the exchange is a headers exchange. On such an exchange, a message is
+// unroutable because of its own headers, so the host must not delay the exchange's other messages.
 func (s *sender) routesByHeaders() bool {
 	if s.byHeaders == nil {
 		s.byHeaders = new(s.session.publishing.isHeadersExchange(s.target.exchange))

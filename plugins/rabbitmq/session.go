@@ -38,7 +38,7 @@ type session struct {
 	// overfetched holds the IDs of the subscriptions whose prefetched messages the broker took back,
 	// as it does at the consumer timeout. Their next consumer takes only what the host asks for.
 	overfetched sync.Map
-	bound       sync.Map // the set of *boundQueue
+	bound       sync.Map // the queues whose bindings are restored periodically, as a set of *boundQueue
 
 	mu      sync.Mutex
 	senders map[route]*sender
@@ -47,7 +47,7 @@ type session struct {
 
 // dialer opens the sessions of a transport's endpoints.
 type dialer struct {
-	lostMajority sync.Map // by the endpoint's settings; see majority.lost
+	lostMajority sync.Map // maps each endpoint's settings to its majority.lost, which outlives a session
 }
 
 // dial connects to the first server that answers.

@@ -16,7 +16,7 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail f
 	c := verdicts[0].Handle.(handle).consumer
 	c.settling.Lock()
 	defer c.settling.Unlock()
-	if c.ch.IsClosed() { // the broker has requeued the messages, and pump will report the cause
+	if c.ch.IsClosed() { // the broker has requeued the messages, and c.pump will report why the channel closed
 		for i := range verdicts {
 			fail(i, driver.ErrStale)
 		}

@@ -31,7 +31,7 @@ func singleActive(t *testing.T, n int, test func(f *fixture, active, standby plu
 	}
 }
 
-// receiveNumbered receives the numbered messages from first up to end, and returns their acks.
+// receiveNumbered receives the messages with numbers in the range [first, end), and returns an ack for each.
 func (f *fixture) receiveNumbered(sub pluginapi.Subscription, first, end int) (acks []pluginapi.Verdict) {
 	f.t.Helper()
 	for i := first; i < end; i++ {

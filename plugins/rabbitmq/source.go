@@ -33,7 +33,7 @@ const (
 // source is a subscription's validated name and options, with the endpoint's defaults applied.
 type source struct {
 	settings.SubscribeOptions
-	queue    string // empty for a temporary queue, until the broker names it
+	queue    string // the queue's name; for a temporary queue it is empty until the broker assigns one
 	bindings []route
 	limit    int // the queue's delivery limit
 }
@@ -135,7 +135,7 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 
 // queueIDs returns the IDs of a queue, one for each configured server.
 func queueIDs(set *settings.Settings, queue string) (ids []string) {
-	servers, _ := parseServers(set.URL) // checkSettings has accepted them
+	servers, _ := parseServers(set.URL) // cannot fail, because checkSettings has validated the URL
 	for _, s := range servers {
 		ids = append(ids, queueid.New(fmt.Sprint(s.Host, ":", s.Port), s.Vhost, queue))
 	}

@@ -34,8 +34,8 @@ func findQueue(name string) func(*amqp.Channel) error {
 	}
 }
 
-// create calls declare, and reports whether it succeeded. If the broker refuses the declaration,
-// create calls find, and returns the refusal only if the queue or exchange does not exist.
+// create calls the function declare, and reports whether it succeeded. If the broker refuses the declaration,
+// create calls the function find, and returns the refusal only if the queue or exchange does not exist.
 func (c *connection) create(declare, find func(*amqp.Channel) error) (declared bool, err error) {
 	if err = c.withChannel(declare); channelException(err) != nil && !isMissing(c.withChannel(find)) {
 		return false, nil
@@ -86,8 +86,8 @@ func (c *connection) checkReadable(name string) error {
 // in checkQueueType and exchangeType.
 func (c *connection) isLavinMQ() bool { return c.Properties["product"] == "LavinMQ" }
 
-// checkLavinQueue is like checkQueueType, for LavinMQ. Its queues count deliveries only if they have
-// a delivery limit. known is true if the queue is known to have the arguments in src.
+// checkLavinQueue is like checkQueueType, for LavinMQ, whose queues count deliveries only if they have a delivery
+// limit. The argument known is true if the queue is known to have the arguments in src.
 func (c *connection) checkLavinQueue(src *source, known bool) error {
 	if err := c.withChannel(findQueue(src.queue)); err != nil {
 		return err

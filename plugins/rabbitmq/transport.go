@@ -25,7 +25,7 @@ func New() pluginapi.Transport {
 			ForwardsCarry: true,
 		},
 		Tools: &pluginapi.Tools{
-			// A name without an exchange is a queue, whose messages cannot be observed.
+			// Only exchange/key names can be watched. A plain name is a queue, and reading it would take its messages.
 			Watches:  []pluginapi.Watch{{Names: "^[^/]+/", Options: `{"temporary": true}`}},
 			WatchFix: "name EXCHANGE/KEY to watch through a temporary queue",
 		},

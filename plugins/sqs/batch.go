@@ -24,12 +24,12 @@ var errNoResult = &core.Fault{Code: core.FaultTimeout, Transient: true, Message:
 // entry is one part of a batch request.
 type entry interface {
 	size() int
-	// orderKey is shared by entries that must reach AWS in order. It is empty for the others.
+	// orderKey returns a key shared by the entries that must reach AWS in order. It is "" for an unordered entry.
 	orderKey() string
 }
 
-// sendRound sends as many leading entries as the concurrency limits allow, in batches of at most batchBytes.
-// It returns one error for each entry that it sent, which is nil for a success.
+// sendRound sends as many entries from the start of the slice as the concurrency limits allow, in batches of at
+// most batchBytes. It returns one error for each entry that it sent, which is nil for a success.
 func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []error {
 	batches := nextRound(entries, batchBytes)
 	errs := make([][]error, len(batches))
@@ -41,7 +41,7 @@ func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []e
 	return slices.Concat(errs...)
 }
 
-// nextRound splits the leading entries into batches, up to the limits on concurrent requests.
+// nextRound splits the first entries into as many batches as the limits on concurrent requests allow.
 func nextRound[E entry](entries []E, batchBytes int) (batches [][]E) {
 	for total := 0; len(entries) > 0 && len(batches) < maxConcurrent && total < maxConcurrentBytes; {
 		n, bytes := 1, entries[0].size()

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
-// maxCachedURLs bounds the cache, because a handler can publish to any name.
+// maxCachedURLs bounds the cache of queue URLs, because a handler can publish to any name.
 const maxCachedURLs = 1024
 
 // client holds the SDK's clients and their connections.

@@ -66,7 +66,8 @@ func newRetryer() aws.Retryer {
 	})
 }
 
-// credentialError does not wrap its cause, so that an STS error code is not mistaken for an SQS one.
+// credentialError is a failure to obtain credentials. It does not wrap its cause, so that an STS error code is
+// not mistaken for an SQS one.
 type credentialError string
 
 func (e credentialError) Error() string { return "get AWS credentials: " + string(e) }

@@ -20,7 +20,7 @@ const (
 	subjectHeader      = "sns-subject"
 )
 
-// decode reverses encode. If that fails, it returns the body and the attributes as they are.
+// decode is the inverse of the function encode. If decoding fails, it returns the raw body and attributes.
 func (m *message) decode(from address) (core.Message, *core.Fault) {
 	decoded := core.Message{Payload: []byte(m.body)}
 	for _, name := range slices.Sorted(maps.Keys(m.attributes)) {
@@ -36,7 +36,7 @@ func (m *message) decode(from address) (core.Message, *core.Fault) {
 	return decoded, fault
 }
 
-// unpack applies the transport's own attributes to decoded, and removes them.
+// unpack removes the transport's own attributes from a decoded message, and restores the data that they describe.
 func (m *message) unpack(decoded *core.Message) *core.Fault {
 	packed, err := core.DecodeHeaders(m.attributes[headersAttribute].Value)
 	if err != nil {

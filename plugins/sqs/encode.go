@@ -17,14 +17,14 @@ import (
 
 const (
 	keyHeader = "partition-key"
-	// unkeyedPrefix starts the group ID of a message without a key. On a FIFO queue, each gets its own group.
+	// unkeyedPrefix starts the group ID of a message without a key. On a FIFO queue, each such message has its own group.
 	unkeyedPrefix = "longshore-unkeyed-"
 
 	// headersAttribute holds the headers that cannot be attributes; see core.Headers.Encode.
 	headersAttribute = "longshore.headers"
 	// encodingAttribute names the body's encoding, if the body is not the payload itself.
 	encodingAttribute = "longshore.encoding"
-	// groupCarry is the carry's key for the message group on a standard (fair) queue. No attribute can have this name.
+	// groupCarry is the key in a delivery's Carry for its group on a standard (fair) queue. No attribute has this name.
 	groupCarry     = "AWS.MessageGroupId"
 	base64Encoding = "base64"
 	emptyEncoding  = "empty"
@@ -41,8 +41,8 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 		m.body = base64.StdEncoding.EncodeToString(out.Message.Payload)
 		m.attributes[encodingAttribute] = attribute{stringType, base64Encoding}
 	}
-	// Refuse instead of packing headers. A filter policy cannot see a packed header, so SNS would silently drop
-	// the message.
+	// Refuse the message rather than pack its extra headers into one attribute. A filter policy cannot see packed
+	// headers, so SNS would silently drop the message.
 	if n, room := len(out.Message.Headers), maxAttributes-len(m.attributes); to.isTopic && n > room {
 		return m, &core.Fault{Code: core.FaultTooLarge, Message: fmt.Sprintf(
 			"publish to %s: the message has %d headers, and a topic has room for %d with this payload; send fewer", to.name, n, room)}
@@ -107,8 +107,8 @@ func attributeOf(value string) attribute {
 	return attribute{binaryType, value}
 }
 
-// carry records the attribute types that attributeOf would not choose, such as Number, because SNS filters
-// depend on them. It stores each type with a hash of its value, and also the group of a fair queue.
+// carry returns a delivery's Carry. It holds the attribute types that attributeOf would not choose, such as Number,
+// because SNS filters depend on them. Each type has a hash of its value. It also holds the group on a fair queue.
 func (m *message) carry(from address) []byte {
 	typed := make(map[string]attribute)
 	if m.group != "" && !from.isFIFO() {
@@ -126,7 +126,7 @@ func (m *message) carry(from address) []byte {
 	return carry
 }
 
-// restore gives a copy or forward its original group, and the types of its unchanged attributes.
+// restore gives a republished message its original group, and the original types of its unchanged attributes.
 func (m *message) restore(carry []byte) {
 	var typed map[string]attribute
 	if json.Unmarshal(carry, &typed) != nil {

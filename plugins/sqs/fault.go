@@ -44,8 +44,8 @@ func refusesLogin(code string) bool {
 	return false
 }
 
-// classify returns the fault for an error code, with the fix as its message. An unknown code blames
-// the destination, so that its messages wait instead of becoming dead letters.
+// classify returns the fault for an error code, with the fix as its message. An unknown code counts as a failure
+// of the destination, so that the messages wait instead of becoming dead letters.
 func classify(code string) core.Fault {
 	switch shortCode(code) {
 	case "QueueDoesNotExist", "NonExistentQueue", "NotFound", "ResourceNotFound", "InvalidAddress":

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// shortTimeout leaves time to repeat a lost lease extension before the default visibility timeout ends.
+	// shortTimeout limits quick requests. It leaves time to repeat a lost extension within the default visibility timeout.
 	shortTimeout = 10 * time.Second
 	// longTimeout applies to long polls and publishes.
 	longTimeout = maxPoll + shortTimeout
@@ -46,11 +46,11 @@ func newTransport(cfg *aws.Config) *http.Transport {
 	return t
 }
 
-// attempts is the HTTP client of one SDK call, and records the outcome of each try. The SDK reports only
-// the last try, but its refusal proves nothing if an earlier try may have succeeded.
+// attempts is the HTTP client of one SDK call, and records the outcome of each try. The SDK reports only the
+// last try. If that try was refused, an earlier one may still have succeeded.
 type attempts struct {
 	client        http.Client
-	lastStatus    int // 0 without a response
+	lastStatus    int // the HTTP status of the last try; 0 if there was no response
 	lastUnsure    bool
 	earlierUnsure bool
 }

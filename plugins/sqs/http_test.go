@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// lateConn sends the request body "payload" at once, but that Write returns only after resume is closed.
+// lateConn sends the request body "payload" at once, but blocks that Write call until the channel resume is closed.
 type lateConn struct {
 	net.Conn
 	resume chan struct{}

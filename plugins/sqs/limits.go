@@ -14,10 +14,10 @@ const (
 	maxEntries    = 10        // messages in one request
 	maxAttributes = 10        // attributes in one message
 	maxBytes      = 1 << 20   // bytes in one message with its attributes, and in one SQS request
-	maxTopicBytes = 256 << 10 // maxBytes for an SNS topic, unless its owner has raised the limit
+	maxTopicBytes = 256 << 10 // replaces maxBytes for an SNS topic, unless the topic's owner has raised the limit
 	maxNameBytes  = 256       // bytes in an attribute's name
 	maxDelay      = 15 * time.Minute
-	maxInvisible  = 12 * time.Hour // time from a receive until the message is visible again
+	maxInvisible  = 12 * time.Hour // the longest that a message can stay invisible after it is received
 	maxPoll       = 20 * time.Second
 )
 

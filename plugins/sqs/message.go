@@ -25,7 +25,7 @@ type message struct {
 	group      string
 	dedupID    string
 	delay      int32               // in seconds
-	deadLetter *pluginapi.Outgoing // the original, if this message is a dead letter; see shorterForms
+	deadLetter *pluginapi.Outgoing // for a dead letter, the outgoing message before encoding; see shorterForms
 }
 
 // attribute is a message attribute. Its field names match the JSON in an SNS envelope.
@@ -33,7 +33,7 @@ type attribute struct{ Type, Value string }
 
 func (a attribute) isBinary() bool { return strings.HasPrefix(a.Type, binaryType) }
 
-// values returns the SDK's two value fields, of which one is nil.
+// values returns the attribute as the SDK's StringValue and BinaryValue fields. One of the two is nil.
 func (a attribute) values() (*string, []byte) {
 	if a.isBinary() {
 		return nil, []byte(a.Value)

@@ -44,7 +44,7 @@ func newFixture(t *testing.T, opts ...host.Option) *fixture {
 	return f
 }
 
-// eachKind runs test with the name suffixes of standard and FIFO queues.
+// eachKind runs test for a standard queue and for a FIFO queue, passing the suffix of the queue's name.
 func eachKind(t *testing.T, test func(t *testing.T, suffix string)) {
 	t.Parallel()
 	t.Run("standard", func(t *testing.T) { test(t, "") })

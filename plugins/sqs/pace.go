@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// pace measures how fast a subscription finishes messages. A fast subscription fills each poll. A slow one
-// fetches only the messages that it can start, and leaves the rest to other replicas.
+// pace measures how fast a subscription finishes messages. A fast subscription asks for a full batch in each
+// poll. A slow one fetches only the messages that it can start, and leaves the rest to other replicas.
 type pace struct {
 	mu       sync.Mutex
 	finished [maxEntries]time.Time // a ring buffer of the times at which the latest messages finished

@@ -26,10 +26,10 @@ const (
 	// countLag is how long AWS may take to count a new message. The backlog's time is backdated by this much,
 	// so that a migration to another broker does not consider the queue drained too early.
 	countLag = time.Minute
-	// busyPoll is how long a poll waits while the subscription has work. Shutdown lets such a poll finish,
-	// because a canceled poll could still receive the messages that shutdown hands back, and hide them.
+	// busyPoll is how long a poll waits while the subscription has work. Shutdown lets such a poll finish, because
+	// a canceled poll could still receive the messages that shutdown requeues, and make them invisible again.
 	busyPoll = time.Second
-	// assumedSize is the estimated message size until one arrives. A full poll of them fits the default window.
+	// assumedSize is the message size that is assumed until one arrives. Ten such messages fit the default window.
 	assumedSize = maxBytes / 2
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
@@ -51,7 +51,7 @@ type reader struct {
 	pace    pace
 	size    atomic.Int64 // the average message size in the latest poll; 0 before the first message
 
-	state queueState // used only by the backlog method
+	state queueState // the cached queue attributes; only the backlog method uses them
 }
 
 // handle identifies one delivery. It stays valid through a reconnect.
@@ -60,7 +60,7 @@ type handle struct {
 	id       string
 	receipt  string
 	polledAt time.Time
-	message  message // kept so that a reject can copy it to the dead-letter queue
+	message  message // the received message, kept so that a reject can copy it to the dead-letter queue
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
@@ -92,8 +92,8 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	})
 }
 
-// limitFor returns how many messages to ask for. SQS cannot limit a poll by bytes, so this estimates how many
-// fit. Extra messages would wait in the plugin, and a shutdown would waste one of their receives.
+// limitFor returns how many messages to ask for. SQS cannot limit a poll by bytes, so this estimates how many fit.
+// Extra messages would wait in the plugin, and a shutdown would raise their receive count for nothing.
 func (r *reader) limitFor(room pluginapi.Room) int {
 	fit := room.Bytes/cmp.Or(r.size.Load(), assumedSize) + 1
 	return int(min(int64(max(room.Messages, r.pace.lastSecond())), fit))
@@ -114,7 +114,7 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 		size += deliveries[i].Message.Size()
 	}
 	r.size.Store(int64(max(size/len(received), 1)))
-	// Key order needs fresh leases. Renew them after a slow poll, because its response may have been delayed.
+	// To keep key order, the leases must not be near expiry. Renew them after a slow poll, whose response may be old.
 	if r.keepsOrder() && time.Since(began) > r.sub.Capabilities.MaxHold/10 {
 		switch err := r.renew(ctx, handles, began); {
 		case errors.Is(err, driver.ErrStale):
@@ -130,8 +130,8 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 
 func (r *reader) keepsOrder() bool { return r.sub.KeepOrder && r.queue.isFIFO() }
 
-// renew extends the leases from a poll, and returns ErrStale if they may have expired first. Success
-// alone proves nothing: a server may accept an old receipt handle while another replica has the message.
+// renew extends the leases from a poll, and returns ErrStale if they may have expired first. A successful
+// extension proves nothing, because a server may accept an old receipt handle while another replica has the message.
 func (r *reader) renew(ctx context.Context, handles []any, polledAt time.Time) error {
 	lease := r.sub.Capabilities.MaxHold
 	if time.Since(polledAt) >= lease {

@@ -40,7 +40,7 @@ func (s *stub) receive(sub pluginapi.Subscription) []pluginapi.Delivery {
 	return batch.Deliveries
 }
 
-// settle receives the messages a to f, and applies verdicts. Each verdict's Handle is a message's index.
+// settle receives six messages, "a" to "f", and applies verdicts. Each verdict's Handle is a message's index.
 func (s *stub) settle(verdicts ...pluginapi.Verdict) []pluginapi.Result {
 	sub := s.subscribe("q", time.Hour)
 	s.offer(strings.Split("abcdef", "")...)

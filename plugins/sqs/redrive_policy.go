@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// safeReceives is the lowest maxReceiveCount without a warning. Each deploy can cost a prefetched message
-// several receives.
+// safeReceives is the lowest maxReceiveCount that causes no warning. Each deploy can raise a prefetched
+// message's receive count several times.
 const safeReceives = 10
 
 // redrivePolicy is a queue's dead-letter configuration. The zero value means that it has none.
@@ -56,7 +56,7 @@ func (p redrivePolicy) check(source pluginapi.Registration) *pluginapi.Finding {
 	return p.checkCount()
 }
 
-// checkCount reports a low maxReceiveCount. A count of 1 is a risk, because a single restart uses it up.
+// checkCount reports a low maxReceiveCount. A count of 1 is a risk, because a single restart can exceed it.
 func (p redrivePolicy) checkCount() *pluginapi.Finding {
 	if p.maxReceives == 0 || p.maxReceives >= safeReceives {
 		return nil

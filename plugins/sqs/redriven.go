@@ -12,7 +12,7 @@ const minRedriven = 1 << 16
 // when this session first sees a message.
 type redrivenCounts struct {
 	mu            sync.Mutex
-	recent, older map[string]uint32 // by message ID: the receives before this session first saw the message
+	recent, older map[string]uint32 // each message's receive count before this session first saw it, by message ID
 }
 
 func (c *redrivenCounts) attempt(id string, receives uint32) uint32 {

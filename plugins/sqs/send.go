@@ -20,8 +20,8 @@ func (m *message) orderKey() string {
 	return m.group
 }
 
-// sendAll publishes messages and reports the result of each. Once the destination has failed, it refuses
-// the rest, so that they neither overtake the failed messages nor time out one after another.
+// sendAll publishes messages and reports the result of each. Once the destination has failed, sendAll fails the
+// remaining messages unsent, so that they neither overtake the failed ones nor time out one after another.
 func (c *client) sendAll(ctx context.Context, to address, messages []*message, report func(i int, err error)) {
 	send := func(batch []*message) []error { return c.sendOrShorten(ctx, to, batch) }
 	lists := turns(messages)
@@ -42,7 +42,7 @@ func (c *client) sendAll(ctx context.Context, to address, messages []*message, r
 	}
 }
 
-// refuseRest pads errs with refusals up to length n, if one of the errors blames the destination.
+// refuseRest pads errs to length n with refusals, if any error in it means that the destination has failed.
 func refuseRest(errs []error, n int) []error {
 	i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !blamesMessage(err) })
 	if i < 0 {

@@ -108,8 +108,8 @@ func TestDialNeedsNoPermission(t *testing.T) {
 	check(t, err)
 }
 
-// withCredentialsFile returns a stub whose settings read credentials from a file. replace writes new
-// credentials to the file, and makes the given action refuse the old ones.
+// withCredentialsFile returns a stub whose settings read credentials from a file. The returned function writes
+// new credentials to the file, and makes the stub refuse the old ones for the given action.
 func withCredentialsFile(t *testing.T) (s *stub, replace func(action string)) {
 	const file = "[default]\naws_secret_access_key = s\naws_access_key_id = "
 	path := setFile(t, "AWS_SHARED_CREDENTIALS_FILE", file+"old")
@@ -202,7 +202,7 @@ func TestDoctorFindsMissingPermissionsAndUnorderedFIFOQueues(t *testing.T) {
 		"DeleteMessageBatch": "sqs:DeleteMessage", hideAction: "sqs:ChangeMessageVisibility", "GetQueueAttributes": "sqs:GetQueueAttributes",
 	} {
 		s := newStub(t)
-		s.setRedrivePolicy("4") // this causes only a warning, which must not hide the risk
+		s.setRedrivePolicy("4") // this policy causes a warning, which must not hide the more serious denied permission
 		s.always(action, apiError{403, "AccessDenied"})
 		if f := find(s, registration(t, "q", 0)); f == nil || !f.Risk || !strings.Contains(f.Message, want) || !strings.Contains(f.Fix, "IAM policy") {
 			t.Errorf("%s: got %+v, want a risk", want, f)

@@ -20,11 +20,11 @@ const redriveTimeout = 5 * time.Second
 
 var errBehindFailure = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "an earlier message of its group was not deleted"}
 
-// change is the deletion of a delivery, or its new visibility timeout.
+// change is a request to delete a delivered message, or to set its visibility timeout.
 type change struct {
 	*handle
 	timeout time.Duration
-	rejects bool // the message is copied to the dead-letter queue first
+	rejects bool // if true, the message is copied to the dead-letter queue before it is deleted
 	fail    func(error)
 }
 
@@ -42,7 +42,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.open, cancel)()
-	last := make(map[any]int) // by handle: only a delivery's last verdict counts, as it replaces any extension
+	last := make(map[any]int) // the index of each delivery's last verdict, which overrides any earlier extension
 	for i, v := range verdicts {
 		last[v.Handle] = i
 	}
@@ -140,7 +140,7 @@ func apply(ctx context.Context, changes []change, send func(context.Context, []c
 			if blamesMessage(err) { // the receipt handle has expired
 				err = fmt.Errorf("%w: %w", driver.ErrStale, err)
 			}
-			if hasCode(err, core.FaultDenied) { // stop the subscription, because polling would only use up the messages' receives
+			if hasCode(err, core.FaultDenied) { // stop the subscription, because further polls would only raise the receive counts
 				changes[i].reader.sub.Fail(err)
 			}
 			changes[i].fail(err)

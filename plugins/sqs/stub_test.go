@@ -80,7 +80,7 @@ type (
 type stub struct {
 	*testing.T
 	settings settings.Settings
-	messages chan []object // each element answers one poll
+	messages chan []object // each element is the response to one poll
 
 	mu      sync.Mutex
 	calls   []call
@@ -95,7 +95,7 @@ func newStub(t *testing.T) *stub {
 	return s
 }
 
-// on replaces the answer to an action. nil restores the default.
+// The method on sets the function that answers an API action. A nil function restores the default.
 func (s *stub) on(action string, answer func(call) any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *stub) on(action string, answer func(call) any) {
 
 func (s *stub) always(action string, answer any) { s.on(action, func(call) any { return answer }) }
 
-// seen returns the calls of an action, except for the probes that checkPermissions makes.
+// seen returns the recorded calls of an API action, except for the probes that checkPermissions makes.
 func (s *stub) seen(action string) []call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *stub) seen(action string) []call {
 	})
 }
 
-// await returns the nth call of an action.
+// await waits for the nth call of an API action, and returns it.
 func (s *stub) await(action string, n int) call {
 	s.Helper()
 	waittest.Until(s, fmt.Sprint("call ", n, " of ", action), func() bool { return len(s.seen(action)) >= n })

@@ -108,7 +108,7 @@ func checkDestination(_ *settings.Settings, name string, p *core.Publishing) err
 	p.MaxBytes = binaryCapacity(to.requestBytes())
 	p.Dedups = to.isFIFO()
 	if to.isTopic {
-		p.MaxHeaders = maxAttributes // see encode
+		p.MaxHeaders = maxAttributes // the function encode refuses more headers for a topic
 	}
 	if to.isTopic || to.isFIFO() {
 		p.MaxDelay = 0
