@@ -99,12 +99,12 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 		mux.Handle("GET /metrics", g.protectProbe(o.Metrics))
 	}
 	mux.Handle("/api/v1/", g.checkHost(g.authorize(proxy.identify(hidden.filter(http.StripPrefix("/api/v1", api))))))
-	// The console's files hold no data, and a browser cannot send the token until they run.
+	// The console's static files need no token. They hold no data, and the browser needs them to send the token.
 	mux.Handle("/", g.checkHost(http.FileServerFS(console)))
 	return secureHeaders(mux), nil
 }
 
-// router is the part of [http.ServeMux] that routes are added to.
+// router is the subset of [http.ServeMux] that is needed to register routes.
 type router interface {
 	Handle(pattern string, handler http.Handler)
 }

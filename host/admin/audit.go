@@ -13,8 +13,8 @@ import (
 // auditLog records the changes and exports that clients request.
 type auditLog struct{ log *slog.Logger }
 
-// changeHandler is an API route that changes something. It also returns log attributes that
-// say what it selected. They must not include payloads or header values.
+// changeHandler is an API route that changes something. Besides its result, it returns log attributes that
+// identify what the request selected. The attributes must not include payloads or header values.
 type changeHandler func(*http.Request) (result any, attrs []any, err error)
 
 func (a auditLog) wrap(action string, change changeHandler) jsonHandler {

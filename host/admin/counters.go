@@ -49,8 +49,8 @@ func newSample(h host.Health) sample {
 	return s
 }
 
-// tick takes a sample and schedules the next, until the host has stopped. The pointer is weak,
-// so that sampling also ends if the handler is discarded and the host never runs.
+// tick takes a sample and schedules the next, until the host has stopped. The timer holds only a weak pointer
+// to s, so that sampling also ends if the handler is discarded and the host never runs.
 func (s *sampler) tick() {
 	h := s.health()
 	s.mu.Lock()

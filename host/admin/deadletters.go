@@ -35,7 +35,7 @@ type deadLetter struct {
 	Original     *content  `json:"original,omitempty"`
 	Key          excerpt   `json:"key,omitzero"`
 	HeldKey      excerpt   `json:"held_key,omitzero"`
-	Held         int       `json:"held,omitempty"` // the messages that wait for HeldKey
+	Held         int       `json:"held,omitempty"` // the number of messages that are blocked behind this letter on HeldKey
 	dlq.Details
 	content
 }
@@ -67,7 +67,7 @@ type selection struct {
 	Until time.Time `json:"until"` // inclusive; pass a group's "last" time to exclude letters stored later
 }
 
-// read decodes the request into body, which is or contains s, and returns s as a filter.
+// read decodes the request's JSON into body, and returns s as a filter. body must be s or a struct that contains s.
 func (s *selection) read(r *http.Request, body any) (journal.DeadLetterFilter, error) {
 	if err := readJSON(r, body); err != nil {
 		return journal.DeadLetterFilter{}, err
@@ -82,7 +82,7 @@ func (s *selection) read(r *http.Request, body any) (journal.DeadLetterFilter, e
 	return f, nil
 }
 
-// attrs returns the selection as log attributes, followed by more.
+// attrs returns the selection as log attributes, followed by the extra attributes given.
 func (s *selection) attrs(more ...any) (attrs []any) {
 	if s.All {
 		attrs = append(attrs, "all", true)
@@ -136,15 +136,15 @@ func (a deadLetterAPI) list(r *http.Request) (any, error) {
 	}, func(l deadLetter) string { return l.ID })
 }
 
-// search returns a page of matches, newest first. Unlike readPage, it makes no second read,
-// which could scan the whole store again.
+// search returns a page of matches, newest first. Unlike readPage, it does not read again to see whether
+// another page follows, because that could scan the whole store again.
 func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLetterFilter) (page[deadLetter], error) {
 	letters, err := a.journal.DeadLetters(ctx, f, journal.Page{After: q.Get("after"), Limit: q.limit + 1, NewestFirst: true})
 	p, size := page[deadLetter]{Items: mapSlice(letters[:min(len(letters), q.limit)], summarize)}, 0
 	for _, l := range letters {
 		size += stored.LetterSize(&l.Letter)
 	}
-	// Large messages end a page early. Use half of the byte limit, because PostgreSQL measures size differently.
+	// Large messages end a page early. Compare with half the byte limit, because PostgreSQL measures size differently.
 	if len(letters) > q.limit || size >= stored.PageBytes/2 {
 		p.NextAfter = p.Items[len(p.Items)-1].ID
 	}
@@ -163,7 +163,7 @@ func (a deadLetterAPI) groups(r *http.Request) (any, error) {
 	}
 	return struct {
 		page[journal.DeadLetterGroup]
-		Total int `json:"total"` // dead letters in all matching groups
+		Total int `json:"total"` // the number of dead letters in all matching groups
 	}{slicePage(q, groups), total}, err
 }
 

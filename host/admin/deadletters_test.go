@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// store adds one dead letter for each error.
+// store adds one dead letter for each of the error messages in errs.
 func (f *fixture) store(at time.Time, errs ...string) {
 	letters := mapSlice(errs, func(e string) dlq.Letter {
 		return dlq.Letter{Endpoint: "broker", Subscription: "orders", Time: at, Error: e, MessageID: e}

@@ -42,7 +42,7 @@ var storedFields = map[string]string{
 	"HostData.Span": private, "HostData.KeyWhenDue": private, "Fault.Message": private,
 }
 
-// oneOfEach is a fake journal with one retry and one dead letter. plant sets one of their fields to fieldCanary.
+// oneOfEach is a fake journal with one retry and one dead letter. The function plant creates it.
 type oneOfEach struct {
 	journal.Inspector
 	entry  journal.Entry
@@ -103,7 +103,7 @@ func plant(n int) (j *oneOfEach, planted string) {
 	for _, v := range []any{&j.entry, &j.letter, &data, &publish.To, &publish.Message.Headers} {
 		walk(reflect.ValueOf(v).Elem(), "")
 	}
-	// A stored publish keeps only three more fields of its Copy.
+	// Apart from To and the headers, a stored publish keeps only these three fields of its Copy.
 	walk(reflect.ValueOf(&publish.Message.Payload).Elem(), "Message.Payload")
 	walk(reflect.ValueOf(&publish.DedupID).Elem(), "Copy.DedupID")
 	walk(reflect.ValueOf(&publish.Options).Elem(), "Copy.Options")

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// findAPI serves searches and the brokers' queues. It works without a journal too.
+// findAPI serves the routes that search for messages and list the brokers' queues. It needs no journal.
 type findAPI struct {
 	journal *operator.Journal
 	hidden  redaction

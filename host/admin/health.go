@@ -65,7 +65,7 @@ func withoutToken(p host.Problem) host.Problem {
 	switch diagnosis.Kind(p.Kind) {
 	case diagnosis.Journal, diagnosis.JournalStalled, diagnosis.Pool, diagnosis.Plugin, diagnosis.Broker, diagnosis.BrokerStalled,
 		diagnosis.SubscriptionDown, diagnosis.Destination, diagnosis.Registry, diagnosis.Stopping:
-	case diagnosis.Lock: // Impact and Advice name another program's database session and table
+	case diagnosis.Lock: // Impact and Advice would reveal another program's database session and table
 		p.Impact, p.Advice = "Messages wait for the lock.", "Use the admin token to see the lock and its holder."
 	default:
 		p.Error = ""

@@ -59,7 +59,7 @@ func (a hostAPI) endpoints(*http.Request) (any, error) {
 	return all, nil
 }
 
-// capabilities reports what a plugin can do with suitable settings.
+// capabilities reports which features a plugin supports. Some of them may depend on the endpoint's settings.
 func capabilities(d host.EndpointDescription, searchable bool) map[string]bool {
 	some := func(has func(core.Capabilities) bool) bool { return slices.ContainsFunc(d.Capabilities, has) }
 	return map[string]bool{

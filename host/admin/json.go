@@ -58,8 +58,8 @@ func errorf(code int, format string, args ...any) error {
 
 func readJSON(r *http.Request, into any) error { return readJSONUpTo(r, maxRequestBytes, into) }
 
-// readJSONUpTo decodes the request body. It rejects unknown fields, because a misspelled
-// filter would otherwise select too many messages, and invalid UTF-8, which decoding would alter.
+// readJSONUpTo decodes the request body. It rejects unknown fields, because a misspelled filter would
+// select too many messages. It also rejects invalid UTF-8, which decoding would alter.
 func readJSONUpTo(r *http.Request, limit int64, into any) error {
 	if r.URL.RawQuery != "" {
 		return errorf(http.StatusBadRequest, "unexpected query string: put all parameters in the body")
@@ -113,7 +113,7 @@ func writeJSON(w http.ResponseWriter, code int, v any) {
 	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
-// mapSlice maps a slice. The result is never nil, so it is encoded as an array.
+// mapSlice applies f to each element. The result is never nil, so it is encoded as a JSON array.
 func mapSlice[From, To any](from []From, f func(From) To) []To {
 	to := make([]To, len(from))
 	for i, v := range from {

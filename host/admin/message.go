@@ -39,7 +39,7 @@ type header struct {
 type frame struct {
 	SchemaID int32         `json:"schema_id"`
 	Format   framed.Format `json:"format"`
-	Body     excerpt       `json:"body"` // exact only if Format is text
+	Body     excerpt       `json:"body"` // the payload after the prefix; it shows the exact bytes only if Format is "text"
 }
 
 // content is a message as the API shows it.
@@ -51,7 +51,7 @@ type content struct {
 	OmittedHeaders int      `json:"omitted_headers,omitempty"`
 }
 
-// preview is the content of a message in a list.
+// preview returns the short form of a message that lists show.
 func preview(m core.Message) content { return withoutHeaders(m, previewBytes) }
 
 func newContent(m core.Message) content {

@@ -20,18 +20,18 @@ const (
 
 type page[T any] struct {
 	Items     []T           `json:"items"`
-	NextAfter string        `json:"next_after,omitempty"` // set if there are more items
-	LeftOut   []queue.Place `json:"left_out,omitempty"`   // places that may hold such items, but that this list omits
+	NextAfter string        `json:"next_after,omitempty"` // the cursor for the next page; empty on the last page
+	LeftOut   []queue.Place `json:"left_out,omitempty"`   // places that were not listed, although they may hold matching items
 }
 
 // listQuery is the query string of a list request.
 type listQuery struct {
 	url.Values
 	limit int
-	after int // 0 for the first page
+	after int // the cursor from the previous page; 0 for the first page
 }
 
-// parseListQuery parses a query string that may have the parameters limit and after, and the given filters.
+// parseListQuery parses a query string. It accepts the parameters "limit" and "after", and the given filters.
 func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 	q, err := parseEntryQuery(r, filters...)
 	if err == nil && q.after == 0 && q.Get("after") != "" {
@@ -40,7 +40,7 @@ func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 	return q, err
 }
 
-// parseEntryQuery is like parseListQuery, but after may also be the ID of a named message.
+// parseEntryQuery is like parseListQuery, but the "after" parameter may also be the ID of a named message.
 func parseEntryQuery(r *http.Request, filters ...string) (listQuery, error) {
 	q, err := parseCursorQuery(r, filters...)
 	if text := q.Get("after"); err == nil && text != "" && stored.TableOf(text) != stored.Named {
@@ -52,7 +52,7 @@ func parseEntryQuery(r *http.Request, filters ...string) (listQuery, error) {
 	return q, err
 }
 
-// parseCursorQuery is like parseListQuery, but after may be any string.
+// parseCursorQuery is like parseListQuery, but the "after" parameter may be any string.
 func parseCursorQuery(r *http.Request, filters ...string) (listQuery, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	q := listQuery{Values: values, limit: defaultPageSize}

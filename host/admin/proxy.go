@@ -27,7 +27,7 @@ type loginProxy struct {
 	header  string
 }
 
-// userKey holds the user's name in the context of a request.
+// userKey is the context key for the name of the user who sent a request.
 type userKey struct{}
 
 func newLoginProxy(o Options) (*loginProxy, error) {
@@ -50,7 +50,7 @@ func newLoginProxy(o Options) (*loginProxy, error) {
 	return p, nil
 }
 
-// parsePrefix reads a CIDR prefix, or an address as the prefix that contains only it.
+// parsePrefix parses a CIDR prefix. It treats a plain IP address as a single-address prefix.
 func parsePrefix(text string) (netip.Prefix, bool) {
 	if address, err := netip.ParseAddr(text); err == nil {
 		text = fmt.Sprintf("%s/%d", text, address.BitLen())

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxListed limits the lines about stalls, and the lines about each endpoint's failing destinations.
+	// maxListed is the most stalls that /readyz lists, and also the most failing destinations per endpoint.
 	maxListed = 10
 	// longHandler is how long a handler must have been running before it is listed.
 	longHandler = time.Minute
@@ -22,7 +22,7 @@ const (
 // reasonList collects one line for each problem of a host.
 type reasonList struct {
 	hidden redaction
-	stalls []host.Stall // the stalls that have a line
+	stalls []host.Stall // the stalls that are already reported in lines
 	lines  []string
 }
 
@@ -79,7 +79,7 @@ func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 	}
 }
 
-// awaitsBroker reports whether a listed stall says that an endpoint or a subscription waits for its broker.
+// awaitsBroker reports whether an endpoint or subscription is already listed as stalled, waiting for its broker.
 func (l *reasonList) awaitsBroker(endpoint, subscription string) bool {
 	return slices.ContainsFunc(l.stalls, func(s host.Stall) bool {
 		return s.WaitsFor == stall.Broker && s.Endpoint == endpoint && s.Subscription == subscription && s.Destination == ""

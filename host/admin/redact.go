@@ -29,13 +29,13 @@ const (
 	hideHeaders
 	hideErrors
 
-	hideContent = hidePayloads | hideHeaders // for a key or a type, which may come from either
+	hideContent = hidePayloads | hideHeaders // applies to a message's key or type, which may come from its payload or headers
 	hideAny     = hideContent | hideErrors
 )
 
 var partNames = []string{"payloads", "headers", "errors"}
 
-// searches lists the query parameters whose matches would reveal a part.
+// searches maps each search parameter to the message parts that its results could reveal.
 var searches = map[string]redaction{"text": hideAny, "error": hideErrors, "key": hideContent}
 
 // refusedActions lists the POST routes that redaction disables, by their last path segment, with the CLI
@@ -159,7 +159,7 @@ func (r redaction) redactField(object map[string]any, name string) {
 	}
 }
 
-// headerParts returns the parts that a header's value can hold.
+// headerParts returns the redactable parts of a message that could appear in this header's value.
 func headerParts(header map[string]any) redaction {
 	if name, _ := header["name"].(string); strings.HasPrefix(strings.ToLower(name), hostHeaderPrefix) {
 		return hideAny

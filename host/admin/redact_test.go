@@ -40,7 +40,7 @@ func (f *fixture) redact(parts ...string) {
 	must(f.t, err)
 }
 
-// withOutbox gives a SQLite journal an outbox of one message.
+// withOutbox wraps a SQLite journal, and adds a fake outbox that holds one message.
 type withOutbox struct {
 	*journal.Admin
 	operator.Outbox
@@ -253,7 +253,7 @@ func TestRedactionWithholdsAResponseThatItCannotRead(t *testing.T) {
 	f.expect(request("GET /new"), 403, "this route is disabled")
 }
 
-// fill sets every string in v to its type and field, such as <Stall.Reason>.
+// fill sets every string in v to the name of its type and field, such as "<Stall.Reason>".
 func fill(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.String:

@@ -36,8 +36,8 @@ func (a deadLetterAPI) replay(r *http.Request) (any, []any, error) {
 	return page[dlq.Replay]{Items: replays}, append(attrs, "replays", mapSlice(replays, func(r dlq.Replay) string { return r.ID })), asBadRequest(err)
 }
 
-// checkTarget refuses a replay to a subscription that the host does not run. The target can
-// differ between letters, because it defaults to their own endpoint.
+// checkTarget refuses a replay to a subscription that the host does not run. The target can differ between
+// dead letters, because its endpoint defaults to the one on which each letter failed.
 func (a deadLetterAPI) checkTarget(ctx context.Context, f journal.DeadLetterFilter, o dlq.ReplayOptions) error {
 	groups, err := a.journal.DeadLetterGroups(ctx, f)
 	for _, g := range groups {

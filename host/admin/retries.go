@@ -21,7 +21,7 @@ type retryAPI struct {
 	audit   auditLog
 }
 
-// retry is a retry, or a scheduled, queued or outbox message.
+// retry is the API's form of a retry. It also represents scheduled, queued and outbox messages.
 type retry struct {
 	ID           string        `json:"id"`
 	State        journal.State `json:"state"`
@@ -31,15 +31,15 @@ type retry struct {
 	Attempt      uint64        `json:"attempt"`
 	Error        string        `json:"error,omitempty"`
 	Endpoint     string        `json:"endpoint,omitempty"` // the subscription's endpoint
-	Local        bool          `json:"local,omitempty"`    // a local retry, which is not published to Destination
+	Local        bool          `json:"local,omitempty"`    // true for a local retry, which is not published to Destination
 	Key          excerpt       `json:"key,omitzero"`
 	MessageID    string        `json:"message_id,omitempty"`
 	Name         string        `json:"name,omitempty"`    // the schedule name of a scheduled message
-	History      []dlq.Attempt `json:"history,omitempty"` // not in lists
+	History      []dlq.Attempt `json:"history,omitempty"` // the failed attempts; omitted in lists
 	// Publishes are the messages that a local retry's handler published. Lists show only the first.
 	Publishes        []publish `json:"publishes,omitempty"`
 	OmittedPublishes int       `json:"omitted_publishes,omitempty"`
-	Awaits           string    `json:"awaits,omitempty"` // if it is set, Due does not apply
+	Awaits           string    `json:"awaits,omitempty"` // the destination that the retry waits for; if set, Due does not apply
 	content
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// addRetry adds a local retry. failure is used as both its error and its message ID.
+// addRetry adds a local retry. The string failure serves as both its error and its message ID.
 func (f *fixture) addRetry(failure string) {
 	must(f.t, f.journal.WriteLocal(f.t.Context(), localretry.Batch{Add: []localretry.Entry{{
 		Endpoint: "broker", Subscription: "orders", Due: time.Now().Add(time.Hour), History: []dlq.Attempt{{Number: 1, Error: failure}},

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
 )
 
-// schedule adds a scheduled message with each name.
+// schedule adds one scheduled message for each name.
 func (f *fixture) schedule(names ...string) {
 	payloads := map[string]string{}
 	for _, name := range names {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxImportBytes = 64 << 20 // an import waits in a temporary file until it has been checked
+	maxImportBytes = 64 << 20 // an upload is buffered in a temporary file until it has been validated
 	// transferTimeout replaces the server's timeouts, which suit small requests.
 	transferTimeout = 10 * time.Minute
 )
@@ -22,7 +22,7 @@ const (
 // allowTransfer extends the deadlines of a request to transferTimeout, for a large upload or download.
 func allowTransfer(w http.ResponseWriter, r *http.Request) (*http.Request, context.CancelFunc) {
 	deadline, c := time.Now().Add(transferTimeout), http.NewResponseController(w)
-	// If a wrapper hides these methods, the server's timeouts apply.
+	// The errors are ignored. If middleware hides these methods, the server's own timeouts apply.
 	_, _ = c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline.Add(time.Minute))
 	ctx, cancel := context.WithDeadline(r.Context(), deadline)
 	return r.WithContext(ctx), cancel
@@ -45,7 +45,7 @@ func (a deadLetterAPI) importLetters(w http.ResponseWriter, r *http.Request) {
 	writeResult(w, map[string]int{"added": added, "skipped": skipped}, err)
 }
 
-// export is a POST route so that the read-only token cannot use it, because an export has unredacted headers.
+// export is a POST route, so the read-only token cannot use it. An export contains unredacted headers.
 func (a deadLetterAPI) export(w http.ResponseWriter, r *http.Request) {
 	r, cancel := allowTransfer(w, r)
 	defer cancel()

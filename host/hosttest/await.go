@@ -21,8 +21,8 @@ const (
 	maxPollInBubble = 10 * time.Second
 )
 
-// poll waits until done returns true, the host stops, or limit expires. ok is the last
-// result of done, and inTime is false after a timeout.
+// poll waits until the function done returns true, the host stops, or limit expires. ok is the last
+// result of that function, and inTime is false after a timeout.
 func (s *Service) poll(limit time.Duration, done func() bool) (ok, inTime bool) {
 	maxPause := maxPoll
 	if inBubble() {

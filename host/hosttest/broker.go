@@ -32,7 +32,7 @@ type Broker struct {
 	mu           sync.Mutex
 	sources      map[string][]core.Capabilities
 	destinations map[string]core.Publishing
-	running      map[string]process.Generation // the newest generation of each endpoint
+	running      map[string]process.Generation // the latest plugin instance of each endpoint, by endpoint name
 	services     []*Service
 }
 
@@ -190,7 +190,7 @@ func (b *Broker) settings(source []core.Capabilities, replaced fallback.Transpor
 	return s
 }
 
-// recordPlugin saves a started plugin for Crash.
+// recordPlugin remembers a plugin that has started, so that Crash can kill it.
 func (b *Broker) recordPlugin(endpoint string, g process.Generation) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A publish is confirmed even if the subscription that reads it is paused or its circuit breaker is open.
-// That includes the subscription's own retry copies.
+// A publish is confirmed even if the subscription that reads its destination is paused or has an open circuit
+// breaker. This also holds when the host publishes a retry copy for that subscription.
 func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 	withheld := map[string]func(sub *host.Subscription, first bool) error{
 		"paused": func(sub *host.Subscription, first bool) error {

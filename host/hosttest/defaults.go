@@ -65,8 +65,8 @@ func usualSource(p host.Plugin) core.Capabilities {
 	return c
 }
 
-// specOf returns what is known about p without running it, since a test must not depend on which
-// plugins are installed.
+// specOf returns as much of the plugin's Spec as is known without running the plugin. A test must not depend
+// on which plugins are installed.
 func specOf(p host.Plugin) pluginapi.Spec {
 	if p.InProcess == nil {
 		return pluginapi.Spec{Name: p.Name}

@@ -27,7 +27,8 @@ type bench struct {
 	began   time.Time
 }
 
-// startBench starts a host on a source. Its handler records each payload, and then calls handle if it is not nil.
+// startBench starts a host whose subscription has the capabilities in source. The handler records each payload,
+// and then calls the function handle unless it is nil.
 func startBench(t *testing.T, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
 	b := &bench{Broker: hosttest.NewBroker(), began: time.Now()}
 	h := host.New(b.Replace(), hosttest.Logger(t))
@@ -314,8 +315,8 @@ func TestCrashLoopEndsTheHost(t *testing.T) {
 	})
 }
 
-// Crash must wait until the broker notices the crash, even if a host has already exited. When a crash stops
-// its own host, the order of the two events is a race, so this test stops another host beforehand.
+// Crash must wait until the broker notices the crash, even if a host has already exited. A crash can itself
+// stop the host, but that exit races with the broker, so this test stops a second host beforehand instead.
 func TestCrashWaitsForTheBrokerAfterAHostHasEnded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := startBench(t, hosttest.Queue(), nil)
@@ -331,7 +332,7 @@ func TestCrashWaitsForTheBrokerAfterAHostHasEnded(t *testing.T) {
 	})
 }
 
-// TakeBack redelivers the message in flight, and the ack for its first delivery is discarded.
+// TakeBack redelivers the message in flight, and the ack for the message's first delivery is discarded.
 func TestTakeBackMakesVerdictsStale(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		in, done := make(chan bool), make(chan bool)

@@ -318,7 +318,7 @@ func TestHostThatHasCaughtUpWaitsForItsCopies(t *testing.T) {
 	}
 }
 
-// After CatchUp, the host also handles the dead letters that one of its subscriptions sends to another.
+// After CatchUp, the host does not exit until it has handled the dead letters sent to its own subscriptions.
 func TestHostThatHasCaughtUpWaitsForItsDeadLetters(t *testing.T) {
 	for range 50 {
 		b := hosttest.NewBroker()

@@ -18,7 +18,7 @@ import (
 type memoryJournal struct {
 	db      *memjournal.Database
 	replica *memjournal.Journal
-	used    atomic.Bool // stays false if an option gives the host another journal
+	used    atomic.Bool // true once the host has called this journal; an option can give the host another
 }
 
 func newMemoryJournal(tb testing.TB) *memoryJournal {

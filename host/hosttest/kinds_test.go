@@ -48,7 +48,7 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 	}
 }
 
-// A stream has not caught up until its delivered messages are handled, because they may still produce retry
+// A stream does not report "caught up" while handlers are running, because they may still produce retry
 // copies. With a window of 1, those copies have to wait at the broker.
 func TestStreamCatchesUpWithItsCopies(t *testing.T) {
 	for range 50 {

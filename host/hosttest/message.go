@@ -34,7 +34,7 @@ type Message struct {
 	// The broker sets the remaining fields.
 	ID          uint64            // increases across all of the broker's messages
 	Endpoint    string            // the endpoint that published it
-	Purpose     pluginapi.Purpose // application message, retry, dead letter or reply
+	Purpose     pluginapi.Purpose // whether it is an application message, a retry, a dead letter or a reply
 	DedupID     string
 	Delay       time.Duration // the requested delivery delay
 	Options     []byte        // transport-specific options, as JSON
@@ -54,7 +54,7 @@ func JSON(v any) Message {
 	return Message{Payload: b}
 }
 
-// Encode returns the message that [host.PublishTx] makes of v, with a message-id header. Use it
+// Encode returns the message that [host.PublishTx] would publish for v, with a message-id header. Use it
 // for keys, CloudEvents and protobuf. It panics if encoding fails or an option is invalid.
 func Encode[T any](v T, opts ...host.SendOption) Message {
 	var tx capturingTx

@@ -53,7 +53,7 @@ func (s *Service) Sleep(d time.Duration) {
 	time.Sleep(time.Until(end))
 }
 
-// idleTime returns how long the service has nothing to do, up to end.
+// idleTime returns how long the service will stay idle from now, but not beyond the time end.
 func (s *Service) idleTime(end time.Time, skipRetries bool) time.Duration {
 	ignored := 0
 	if waiting, _ := s.journal.Pending(); skipRetries && waiting > 0 {
@@ -96,7 +96,7 @@ func (s *Service) restartAfter(downtime time.Duration) {
 	s.requireStarted()
 }
 
-// scheduledWork describes the scheduled messages that Wait waits for, or returns "".
+// scheduledWork describes the scheduled messages that keep Wait from returning. It returns "" if there are none.
 func (s *Service) scheduledWork() string {
 	if s.ended() {
 		return ""
@@ -110,8 +110,8 @@ func (s *Service) scheduledWork() string {
 	return ""
 }
 
-// scheduled reads the scheduled messages from the journal if possible. The host's own count lags, and includes
-// named messages.
+// scheduled returns the state of the scheduled messages. It prefers to read the journal, because the host's own
+// count lags and includes named messages.
 func (s *Service) scheduled() hostlink.Scheduled {
 	h := s.host.Health()
 	if s.readScheduled != nil {

@@ -28,13 +28,13 @@ type Service struct {
 	cancel      context.CancelFunc
 	running     context.Context //nolint:containedctx // cancelled when Run has returned
 	err         error           // Run's result; valid once running is done
-	errReported atomic.Bool     // the test has seen err, so cleanup does not report it
+	errReported atomic.Bool     // true once the test has seen err, so that cleanup does not report it
 	changed     chan struct{}   // signalled on any broker event
 
-	readScheduled hostlink.ScheduleReader // nil unless the journal keeps named messages
-	nextHost      func() *host.Host       // set by StartService; call it after the host has stopped
+	readScheduled hostlink.ScheduleReader // reads the journal's scheduled messages; nil if it cannot store named ones
+	nextHost      func() *host.Host       // builds a replacement for a stopped host; set by StartService
 
-	brokersUnused bool // Start was given brokers, but no endpoint runs in-process
+	brokersUnused bool // true if Start was given brokers, but no endpoint runs in-process
 }
 
 // Start runs h and waits until it is ready or its subscriptions have already ended.
@@ -199,7 +199,7 @@ func (s *Service) pendingWork() string {
 	return s.scheduledWork()
 }
 
-// activeWork is like pendingWork, without the scheduled messages. It also leaves out the given
+// activeWork is like pendingWork, but ignores scheduled messages. It also subtracts ignoredRetries from the
 // number of waiting retries.
 func (s *Service) activeWork(ignoredRetries int) string {
 	var parts []string
@@ -221,7 +221,7 @@ func (s *Service) activeWork(ignoredRetries int) string {
 	}
 	h := s.host.Health()
 	if s.journal != nil {
-		h.Waiting, h.Outbox = s.journal.Pending() // the host's counts lag by a heartbeat
+		h.Waiting, h.Outbox = s.journal.Pending() // read the journal, because the host's counts lag by a heartbeat
 	}
 	add(uint64(max(h.Waiting-ignoredRetries, 0)), "copy", "copies", " waiting in the host")
 	add(uint64(h.Outbox), "message", "messages", " in the outbox")
@@ -276,8 +276,7 @@ func (s *Service) stop() error {
 	return s.abort()
 }
 
-// abort aborts a host whose shutdown timed out, and returns an error that describes
-// this.
+// abort aborts a host whose shutdown timed out, and returns an error that reports the timeout.
 func (s *Service) abort() error {
 	s.host.Abort()
 	if _, inTime := s.poll(s.waitTimeout(), s.ended); inTime {

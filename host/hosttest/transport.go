@@ -21,7 +21,7 @@ type fakeTransport struct {
 	source []core.Capabilities
 
 	eventPrefix *string            // the CloudEvents prefix of the replaced transport, if known
-	replaced    fallback.Transport // decides whether the replaced transport would order by key
+	replaced    fallback.Transport // the replaced transport's defaults, which say when it orders messages by key
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)

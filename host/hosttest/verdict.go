@@ -16,9 +16,9 @@ type Verdict struct {
 	ID      uint64 // the ID returned by Deliver; a retry copy has a new ID
 	Kind    core.VerdictKind
 	Delay   time.Duration // the delay of a requeue
-	Attempt int           // deliveries of the message, this one included
+	Attempt int           // how often the message has been delivered, including this delivery
 	Reason  string        // the reason for a reject
-	Failed  bool          // the broker did not apply the verdict
+	Failed  bool          // true if the broker did not apply the verdict
 	At      time.Time
 	Message Message
 }

@@ -64,8 +64,8 @@ func (b *Broker) wait(tb testing.TB, what string) *wait {
 	return b.waitWhile(running, tb, what)
 }
 
-// waitWhile starts a wait that ends on timeout, when the test ends, or when running is
-// done.
+// waitWhile starts a wait that ends on timeout, when the test ends, or when the context named running is
+// cancelled.
 func (b *Broker) waitWhile(running context.Context, tb testing.TB, what string) *wait {
 	ctx, cancel := context.WithCancelCause(tb.Context())
 	ctx, timeout := context.WithTimeout(ctx, b.waitLimit())
@@ -77,8 +77,8 @@ func (b *Broker) waitWhile(running context.Context, tb testing.TB, what string) 
 	}}
 }
 
-// until waits for done to return true, and otherwise fails the test. done also
-// describes the current state, for the failure message.
+// until waits for the function done to return true, and otherwise fails the test. That function also
+// returns a description of the current state, for the failure message.
 func (w *wait) until(tb testing.TB, done func(v memory.View) (bool, string)) {
 	tb.Helper()
 	defer w.end()
@@ -138,7 +138,7 @@ func (b *Broker) describeLimit() string {
 
 // view calls f with a consistent view of the queues.
 func (b *Broker) view(f func(v memory.View)) {
-	_ = b.queues.Wait(context.Background(), "", func(v memory.View) bool { f(v); return true }) // never waits
+	_ = b.queues.Wait(context.Background(), "", func(v memory.View) bool { f(v); return true }) // returns at once, because the condition is always true
 }
 
 // WaitPublished waits until at least n messages have been published to name and

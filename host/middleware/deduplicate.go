@@ -62,7 +62,7 @@ type seenIDs struct {
 
 	mu        sync.Mutex
 	byID      map[string]*idEntry
-	completed []*idEntry // oldest first
+	completed []*idEntry // the IDs whose handler succeeded, oldest first
 }
 
 // idEntry is an ID whose message is being handled or was handled.
@@ -99,7 +99,7 @@ func (s *seenIDs) begin(ctx context.Context, id string) (entry *idEntry, duplica
 	}
 }
 
-// end releases a claim, and records the ID if done is true.
+// end releases the claim that begin made. If done is true, it records the ID as handled.
 func (s *seenIDs) end(entry *idEntry, done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

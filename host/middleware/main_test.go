@@ -25,7 +25,7 @@ type service struct {
 	in     *host.Endpoint
 }
 
-// bubble runs test in a synctest bubble, on a started service whose handlers register has declared.
+// bubble creates a service in a synctest bubble, calls register to add its handlers, starts it, and runs test.
 func bubble(t *testing.T, register func(s *service), test func(t *testing.T, s *service), opts ...host.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -39,7 +39,7 @@ var (
 // Template is a parsed template. It is safe for concurrent use.
 type Template struct {
 	parts       []part
-	slashesOnly bool // the template's text has slashes, but no dots or colons
+	slashesOnly bool // true if the template's literal text has slashes, but no dots or colons
 }
 
 // part is literal text or a placeholder. A placeholder without a header or level stands
@@ -58,7 +58,7 @@ func Parse(text string) (*Template, error) {
 	t, literals := new(Template), ""
 	for _, s := range token.FindAllString(text, -1) {
 		if m := placeholder.FindStringSubmatch(s); m != nil {
-			level, _ := strconv.Atoi(m[3]) // 0 if absent
+			level, _ := strconv.Atoi(m[3]) // level is 0 if the placeholder has none
 			t.parts = append(t.parts, part{text: s, header: m[1], separator: m[2], level: level})
 			continue
 		}

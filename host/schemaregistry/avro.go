@@ -18,7 +18,7 @@ import (
 type avroSchema struct {
 	union   bool
 	records []*avroRecord
-	size    int // estimated bytes in memory
+	size    int // the parsed schema's estimated memory use, in bytes
 }
 
 func parseAvro(src source, binding *avroBinding) (*avroSchema, error) {
@@ -69,7 +69,7 @@ func parseWriterAvro(src source, binding *avroBinding) (*avroSchema, error) {
 	return parseAvro(stripped, binding)
 }
 
-// add adds a record and its estimated size. Types that a union's records share count once per record.
+// add adds a record to s, and its estimated size to s.size. A type that several records use is counted for each.
 func (s *avroSchema) add(parsed *avro.Schema, binding *avroBinding) error {
 	if err := weighAvro(parsed.String(), &s.size); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *avroSchema) record(body []byte) (record, []byte, error) {
 	return s.records[branch], body[n:], nil
 }
 
-// encoder returns an encoder for t's record, or errNoMatch. own is t's schema from WithSchema, or nil.
+// encoder returns an encoder for the record that matches t, or errNoMatch. own is t's WithSchema schema, or nil.
 func (s *avroSchema) encoder(id int, t reflect.Type, own *avroRecord) (encoder, error) {
 	var matches []int
 	for i, r := range s.records {

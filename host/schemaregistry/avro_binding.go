@@ -15,7 +15,7 @@ import (
 
 // avroBinding maps Go types to Avro types.
 type avroBinding struct {
-	records      map[reflect.Type]*avroRecord // from WithSchema
+	records      map[reflect.Type]*avroRecord // the schemas given with WithSchema, by Go type
 	taggedUnions bool
 	structs      sync.Map // caches structFields by reflect.Type
 }
@@ -27,16 +27,16 @@ type structField struct {
 	index            []int
 	goType           reflect.Type
 	tagged, omitZero bool
-	ambiguous        bool // another field has the same Avro name, and neither takes precedence
+	ambiguous        bool // true if another field has the same Avro name, and neither takes precedence
 }
 
-// names reports whether the Go type t corresponds to the record, enum or fixed type a. It compares a's
+// names reports whether the Go type t corresponds to an Avro record, enum or fixed type. It compares the Avro
 // name with t's schema from WithSchema if there is one, and otherwise with t's Go name.
 func (b *avroBinding) names(t reflect.Type, a *avroType) bool {
 	if own := b.records[t]; own != nil {
 		return own.root.accepts(a.name)
 	}
-	name, _, _ := strings.Cut(t.Name(), "[") // without type arguments
+	name, _, _ := strings.Cut(t.Name(), "[") // drop any generic type arguments
 	return a.isNamed() && similar(name, shortName(a.name))
 }
 
@@ -56,7 +56,7 @@ func (b *avroBinding) fields(t reflect.Type) structFields {
 	return fields
 }
 
-// add adds the fields of t, which is embedded at index within the outer structs.
+// add adds the fields of the struct t. If t is embedded, index is its field path, and outer lists the enclosing types.
 func (fields structFields) add(t reflect.Type, index []int, outer []reflect.Type) {
 	if slices.Contains(outer, t) {
 		return
@@ -93,7 +93,7 @@ func (f structField) hides(other structField) bool {
 	return len(f.index) < len(other.index)
 }
 
-// of returns the field f of the struct v, or a zero value if f is inside a nil embedded pointer.
+// The method of returns the field f of the struct v, or a zero value if f is inside a nil embedded pointer.
 func (f structField) of(v reflect.Value) reflect.Value {
 	field, err := v.FieldByIndexErr(f.index)
 	if err != nil {
@@ -102,7 +102,7 @@ func (f structField) of(v reflect.Value) reflect.Value {
 	return field
 }
 
-// readable is like of, but the result allows Interface even if the field embeds an unexported type.
+// readable is like f.of(v), but Interface can be called on the result even if the field embeds an unexported type.
 func (f structField) readable(v reflect.Value) reflect.Value {
 	if field := f.of(v); field.CanInterface() {
 		return field
@@ -116,8 +116,8 @@ func (fields structFields) hasAnyOf(record *avroType) bool {
 	return slices.ContainsFunc(record.node.Fields, func(f avro.SchemaField) bool { return fields[f.Name].goType != nil })
 }
 
-// isChoice reports whether t is a choice struct: one that holds a record in the field that is tagged
-// with the record's full name. Only such tags have a dot.
+// isChoice reports whether t is a choice struct: a struct with one field for each record of a union. Each field
+// is tagged with its record's full name. Such tags are recognized by their dot, which no field name can have.
 func (b *avroBinding) isChoice(t reflect.Type, record *avroType) bool {
 	if t.Kind() != reflect.Struct || record.kind != atype.Record {
 		return false
@@ -139,8 +139,8 @@ func choiceTag(record *avroType) string {
 	return "." + record.name
 }
 
-// holder returns the Go type that holds a value of a, given a variable of type t. It looks through
-// pointers and choice structs, and returns nil if a choice struct has no field for a.
+// holder returns the Go type that receives a value of an Avro type, within a variable of type t. It looks
+// through pointers and choice structs (see isChoice), and returns nil if a choice struct has no such field.
 func (b *avroBinding) holder(a *avroType, t reflect.Type) reflect.Type {
 	t = indirect(t)
 	if t != nil && b.isChoice(t, a) {
@@ -149,7 +149,7 @@ func (b *avroBinding) holder(a *avroType, t reflect.Type) reflect.Type {
 	return t
 }
 
-// memberType returns the Go type for member i of the Avro type a, or nil if t has none. t is a result of holder.
+// memberType returns the Go type for member i of an Avro type, or nil if t has none. t must come from b.holder.
 func (b *avroBinding) memberType(a *avroType, i int, t reflect.Type) reflect.Type {
 	switch {
 	case t == nil || a.kind == avroUnion || t.Kind() == reflect.Interface:

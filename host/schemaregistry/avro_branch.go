@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/avro/atype"
 )
 
-// chooseBranch returns the branch of a union that v is published as, and the value for that branch.
-// It returns a nil branch if v is nil or fits none, and an error if v could mean several.
+// chooseBranch returns the branch of a union that v is published as, and the value for that branch. It returns
+// a nil branch if v is nil or fits no branch, and an error if v fits several equally well.
 func (b *avroBinding) chooseBranch(union *avroType, v reflect.Value) (*avroType, reflect.Value, error) {
 	t, branches, null := v.Type(), valueBranches(union), union.branchNamed(atype.Null)
 	if (t.Kind() == reflect.Map || t.Kind() == reflect.Slice) && v.IsNil() && null != nil {
@@ -57,7 +57,7 @@ func (b *avroBinding) chooseBranch(union *avroType, v reflect.Value) (*avroType,
 		t, branches[0].name, branches[1].name, branches[0].name)
 }
 
-// holdsChoices reports whether t is a slice or map of choice structs for a, which the library cannot check.
+// holdsChoices reports whether t is a slice or map of choice structs (see isChoice). The library cannot check those.
 func (b *avroBinding) holdsChoices(t reflect.Type, a *avroType) (holds bool) {
 	if a.kind == atype.Array && t.Kind() == reflect.Slice || a.kind == atype.Map && t.Kind() == reflect.Map {
 		b.walk(a, t, func(a *avroType, t reflect.Type) { holds = holds || b.isChoice(t, a) })
@@ -65,7 +65,7 @@ func (b *avroBinding) holdsChoices(t reflect.Type, a *avroType) (holds bool) {
 	return holds
 }
 
-// taggedBranch reads a map whose only key names a branch. It returns nil for any other value.
+// taggedBranch returns the branch and value if v is a map whose only key names a branch. Otherwise the branch is nil.
 func taggedBranch(union *avroType, v reflect.Value) (*avroType, reflect.Value) {
 	if v.Kind() != reflect.Map || v.Len() != 1 || v.Type().Key().Kind() != reflect.String {
 		return nil, v
@@ -98,7 +98,7 @@ func (t *avroType) branchTagged(tag string) *avroType {
 	return matches[0]
 }
 
-// chosen returns the record that a choice struct holds, which must be one of records.
+// chosen returns the record and value that are set in a choice struct (see isChoice). It must be a listed record.
 func (b *avroBinding) chosen(records []*avroType, choice reflect.Value) (record *avroType, value reflect.Value, err error) {
 	var tags []string
 	for tag, field := range b.fields(choice.Type()) {
@@ -116,7 +116,7 @@ func (b *avroBinding) chosen(records []*avroType, choice reflect.Value) (record 
 	return records[i], value, nil
 }
 
-// naturalKinds returns the kinds or logical families that suit t, best first.
+// naturalKinds returns the Avro kinds and logical types (without units) that suit the Go type t, best first.
 func naturalKinds(t reflect.Type) []string {
 	switch t {
 	case reflect.TypeFor[time.Time]():

@@ -27,7 +27,7 @@ type logicalMatch struct {
 	binding *avroBinding
 	writing bool
 	seen    map[logicalVisit]bool
-	wanted  map[*avroType]logicalType // the logical type that each WithSchema type needs to read the registered one
+	wanted  map[*avroType]logicalType // for each WithSchema type, the logical type that it needs to read the registered data
 }
 
 type logicalVisit struct {
@@ -52,7 +52,7 @@ func logicalTypeOf(a *avroType) logicalType {
 	return logicalType{a.kind, a.node.LogicalType, a.node.Precision, a.node.Scale}
 }
 
-// family returns the name without its unit. Types of one family can be converted.
+// family returns the logical type's name without its unit. Types in the same family can be converted to each other.
 func (l logicalType) family() string {
 	name := strings.TrimPrefix(l.name, "big-")
 	return name[:cmp.Or(max(strings.LastIndex(name, "-"), 0), len(name))]
@@ -65,9 +65,9 @@ func (l logicalType) String() string {
 	return cmp.Or(l.name, l.kind)
 }
 
-// inUnitsOf returns r, which is the schema of t, with the units of the writer's logical types.
+// inUnitsOf returns r, the schema of the Go type t, with its logical types changed to the units that the writer used.
 func (r *avroRecord) inUnitsOf(writer *avroRecord, t reflect.Type) (*avroRecord, error) {
-	root, err := linkAvro(r.schema) // a copy that is safe to change
+	root, err := linkAvro(r.schema) // this makes a copy that is safe to change
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (r *avroRecord) inUnitsOf(writer *avroRecord, t reflect.Type) (*avroRecord,
 	for a, l := range m.wanted {
 		if l != logicalTypeOf(a) {
 			a.node.Type, a.node.LogicalType, a.node.Precision, a.node.Scale = l.kind, l.name, l.precision, l.scale
-			a.node.Props, changed = nil, true // the properties still describe the old type
+			a.node.Props, changed = nil, true // drop the properties, which describe the old type
 		}
 	}
 	if !changed {
@@ -96,7 +96,8 @@ func newLogicalMatch(b *avroBinding, writing bool) *logicalMatch {
 	return &logicalMatch{binding: b, writing: writing, seen: make(map[logicalVisit]bool), wanted: make(map[*avroType]logicalType)}
 }
 
-// compare pairs the types as schema resolution does. t is nil for a value that the Go type skips.
+// compare compares the logical types in two schemas, pairing their parts as Avro schema resolution does. t is nil
+// for a value that the Go type skips.
 func (m *logicalMatch) compare(registered, own *avroType, t reflect.Type) error {
 	visit := logicalVisit{registered, own, t}
 	if own == nil || m.seen[visit] {
@@ -117,7 +118,7 @@ func (m *logicalMatch) compare(registered, own *avroType, t reflect.Type) error 
 		return m.compare(registered.members[0], own.members[0], m.binding.memberType(own, 0, t))
 	}
 	for i, field := range own.node.Fields {
-		source := own.members[i] // used if the writer lacks the field, which then gets its default
+		source := own.members[i] // if the writer lacks the field, it gets its default, so compare it with itself
 		if j := writerField(registered, field); j >= 0 {
 			source = registered.members[j]
 		}

@@ -17,7 +17,7 @@ import (
 // the Go type, the reader decodes the payload a second time, with branch names, and walks both results.
 type avroReader struct {
 	binding       *avroBinding
-	schema        *avro.Schema // resolved
+	schema        *avro.Schema // the writer's schema, resolved against the reader's if there is one
 	options       []avro.Opt
 	written, read *avroType
 
@@ -83,8 +83,8 @@ func (b *avroBinding) checkBranch(union, branch *avroType, t reflect.Type) error
 		branch.name, t, choiceTag(branch))
 }
 
-// complete checks the branches within v, and fills its choice structs. tagged is the same value,
-// with the names of its branches.
+// complete checks that each union value in v was decoded into the right Go type, and fills the choice structs
+// (see isChoice). The argument tagged is the same value, decoded with the names of its branches.
 func (r *avroReader) complete(a *avroType, tagged any, v reflect.Value) error {
 	for v.Kind() == reflect.Pointer {
 		v = v.Elem()
@@ -126,7 +126,7 @@ func (r *avroReader) completeUnion(union *avroType, tagged map[string]any, v ref
 	return r.complete(branch, tagged[branch.name], v)
 }
 
-// completeMember completes the named field or entry of v, which is a struct or a map.
+// completeMember is like r.complete, for one field of a struct or one entry of a map.
 func (r *avroReader) completeMember(a *avroType, tagged any, v reflect.Value, name string) error {
 	switch v.Kind() {
 	case reflect.Struct:

@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroRecord decodes one Avro type, usually a record, into the Go types that it belongs to.
+// avroRecord decodes one Avro type, usually a record, into the Go types that match it.
 type avroRecord struct {
 	schema  *avro.Schema
 	root    *avroType
 	binding *avroBinding
-	readers sync.Map // caches a func() (*avroReader, error) by pointer type
+	readers sync.Map // maps each pointer type to a cached func() (*avroReader, error)
 }
 
 func newAvroRecord(s *avro.Schema, binding *avroBinding) (*avroRecord, error) {
@@ -70,12 +70,12 @@ func (r *avroRecord) reader(t reflect.Type) (*avroReader, error) {
 	return newAvroReader(r, own, resolved, t)
 }
 
-// namedLike reports whether t has the record's name. It is true for any type but a named struct.
+// namedLike reports whether t has the record's name. It is always true if t is not a named struct.
 func (r *avroRecord) namedLike(t reflect.Type) bool {
 	return t.Kind() != reflect.Struct || t.Name() == "" || r.binding.names(t, r.root)
 }
 
-// checkFields catches a struct without avro tags, which would silently stay empty.
+// checkFields returns an error for a struct without avro tags, which decoding would silently leave empty.
 func (r *avroRecord) checkFields(t reflect.Type) error {
 	if t.Kind() != reflect.Struct || t.NumField() == 0 || len(r.root.node.Fields) == 0 || r.binding.fields(t).hasAnyOf(r.root) {
 		return nil

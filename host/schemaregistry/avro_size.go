@@ -10,13 +10,13 @@ import (
 )
 
 // A value that is decoded into maps may take maxDecodedBytes plus decodedRatio times its payload's size.
-// Ordinary records stay below that ratio, but a payload can ask for thousands of times its size.
+// Ordinary records stay below that ratio, but a crafted payload can expand to thousands of times its size.
 const (
 	maxDecodedBytes = 32 << 20
 	decodedRatio    = 32
 )
 
-// The approximate bytes that parts of a decoded value take.
+// The approximate memory use of the parts of a decoded value, in bytes.
 const (
 	mapBytes   = 340
 	entryBytes = 80
@@ -26,7 +26,7 @@ const (
 // avroSizer skips through a payload, and estimates the memory that its value would take as maps.
 type avroSizer struct {
 	data   []byte
-	tagged bool // each union value is also wrapped in a map that names its branch
+	tagged bool // if true, each union value is also wrapped in a map that names its branch
 	budget int
 }
 
@@ -40,7 +40,7 @@ func checkDecodedSize(t *avroType, data []byte, tagged bool) error {
 	return fmt.Errorf("the value would take more than %d MiB as maps; decode it into structs, or send smaller messages", limit>>20)
 }
 
-// skip returns false if the data is malformed or the budget is spent.
+// skip reads past one value and counts its memory. It returns false if the data is malformed or too large.
 func (s *avroSizer) skip(t *avroType, depth int) bool {
 	if depth > maxValueDepth {
 		return false
@@ -98,7 +98,7 @@ func (s *avroSizer) skipBlocks(t *avroType, depth int) bool {
 	}
 	for {
 		count, ok := s.varint()
-		if count < 0 { // the block's size follows
+		if count < 0 { // a negative count is followed by the block's size in bytes
 			count = -count
 			_, ok = s.varint()
 		}

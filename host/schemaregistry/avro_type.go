@@ -24,7 +24,7 @@ type avroType struct {
 	node    *avro.SchemaNode
 	kind    string      // such as "long", "record" or "union"
 	name    string      // the full name of a record, enum or fixed type, and otherwise the kind
-	members []*avroType // the types of its fields, its branches, or the type of its elements
+	members []*avroType // a record's field types, a union's branches, or the element type of an array or map
 
 	takesBytes  bool
 	emptyValues int
@@ -137,7 +137,7 @@ func (t *avroType) branchNamed(name string) *avroType {
 	return t.branch(func(b *avroType) bool { return b.name == name })
 }
 
-// schema returns t as a schema of its own. Few types need one, so it is parsed on first use.
+// schema returns t as a standalone schema. Few types need one, so it is parsed on first use.
 func (t *avroType) schema() (*avro.Schema, error) {
 	if s := t.parsed.Load(); s != nil {
 		return s, nil
@@ -147,7 +147,7 @@ func (t *avroType) schema() (*avro.Schema, error) {
 	return s, err
 }
 
-// laxNames accepts any name, because the registry has already validated the names.
+// laxNames returns a parser option that accepts any name, because the registry has already validated the names.
 func laxNames() avro.SchemaOpt { return avro.WithLaxNames(nil) }
 
 func shortName(fullName string) string { return fullName[strings.LastIndex(fullName, ".")+1:] }

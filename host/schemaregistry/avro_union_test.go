@@ -25,7 +25,7 @@ type (
 	}
 	colour string
 
-	// with is a record whose field v has the type under test.
+	// The type with[T] is a record whose field v has the type under test.
 	with[T any] struct {
 		V T `avro:"v"`
 	}

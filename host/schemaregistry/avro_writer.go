@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/avro/atype"
 )
 
-// maxValueDepth ends the walk of a value that contains itself. The library's own limit is lower.
+// maxValueDepth stops the recursion on a cyclic value. The Avro library's own depth limit is lower.
 const maxValueDepth = 2000
 
 var errValueDepth = errors.New("the value is nested too deeply; check that it does not contain itself")
@@ -44,8 +44,8 @@ func (w avroWriter) encode(dst []byte, v any) (_ []byte, err error) {
 	return w.schema.AppendEncode(dst, v)
 }
 
-// tag returns a copy of v in which each union value names its branch. A value that does not fit a is
-// returned unchanged, so that the library reports the error.
+// tag returns a copy of v in which each union value names its branch. A value that does not fit its Avro type
+// is returned unchanged, so that the library reports the error.
 func (w avroWriter) tag(a *avroType, v reflect.Value, depth int) (any, error) {
 	kind := v.Kind()
 	isMap := kind == reflect.Map && v.Type().Key().Kind() == reflect.String
@@ -89,7 +89,7 @@ func (w avroWriter) tagUnion(union *avroType, v reflect.Value, depth int) (any, 
 	if err != nil {
 		return nil, err
 	}
-	if len(valueBranches(union)) > 1 { // on a failure, the library would try the tagged map on the other branches
+	if len(valueBranches(union)) > 1 { // check now, because after a failure the library would try the map on the other branches
 		err = branch.check(tagged)
 	}
 	return map[string]any{branch.name: tagged}, err
@@ -112,7 +112,7 @@ func (w avroWriter) tagRecord(record *avroType, v reflect.Value, depth int) (any
 	return tagged, nil
 }
 
-// fieldValue returns a field of a struct or map. The value is invalid if the field's default applies.
+// fieldValue returns a field of a struct or map. It returns the zero reflect.Value if the field's default applies.
 func (w avroWriter) fieldValue(record reflect.Value, field avro.SchemaField, a *avroType) (reflect.Value, error) {
 	if record.Kind() == reflect.Map {
 		return record.MapIndex(reflect.ValueOf(field.Name).Convert(record.Type().Key())), nil

@@ -22,18 +22,17 @@ const (
 	maxWait = 10 * time.Second
 )
 
-// cache loads each value once, and evicts the oldest when it is full. A load outlives its
-// callers, so that a slow registry fills the cache even if their timeouts are short. The client's
-// timeout ends it.
+// cache loads each value once, and evicts the oldest when it is full. A load continues after its callers
+// have timed out, so that even a slow registry fills the cache. The HTTP client's timeout limits a load.
 type cache[K comparable, V any] struct {
 	maxBytes int
 	fetch    func(context.Context, K) (v V, size int, err error)
 
 	mu     sync.RWMutex
 	values map[K]*load[V]
-	order  []K // the keys of values, oldest first
+	order  []K // the keys in the values map, oldest first
 	size   int
-	loads  map[K]*load[V] // running or failed
+	loads  map[K]*load[V] // the loads that are running or have failed
 }
 
 type load[V any] struct {
@@ -66,7 +65,7 @@ func (c *cache[K, V]) get(ctx context.Context, key K) (none V, err error) {
 	case <-l.done:
 	case <-ctx.Done():
 	}
-	select { // a result takes precedence over the deadline
+	select { // if the result arrived together with the deadline, use the result
 	case <-l.done:
 		return l.value, l.err
 	default:
@@ -109,7 +108,7 @@ func (c *cache[K, V]) run(key K, l *load[V]) {
 	c.values[key] = l
 	c.order = append(c.order, key)
 	c.size += l.size
-	for len(c.order) > maxEntries || c.size > c.maxBytes && len(c.order) > 1 { // the newest stays, whatever its size
+	for len(c.order) > maxEntries || c.size > c.maxBytes && len(c.order) > 1 { // always keep the newest value, whatever its size
 		oldest := c.order[0]
 		c.order = c.order[1:]
 		c.size -= c.values[oldest].size

@@ -20,14 +20,14 @@ type codec struct{ registry *Registry }
 
 var _ schemacodec.Codec = codec{}
 
-// framed is a payload whose schema is known.
+// framed is a payload together with its schema.
 type framed struct {
 	id     schemaID
 	record record
 	data   []byte
 }
 
-// header reads and writes the start of a payload. It has no state.
+// header encodes and decodes the schema ID prefix of a payload. It has no state.
 var header sr.ConfluentHeader
 
 func (codec) ContentTypes() []string { return []string{Avro, Protobuf, JSON} }
@@ -90,7 +90,7 @@ func (r *Registry) unframe(ctx context.Context, m *core.Message) (framed, error)
 
 // frame returns the wire-format prefix of a payload. Only protobuf has a message index.
 func frame(id int, index []int) []byte {
-	const room = 128 // small values fit without growing the buffer
+	const room = 128 // spare capacity, so that a small value fits without growing the buffer
 
 	b, _ := header.AppendEncode(make([]byte, 0, room), id, index) // never fails
 	return b

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// wantRecord checks the record name and the value of a payload. want is a pointer.
+// wantRecord checks a payload's record name and decoded value. The argument want must be a pointer.
 func wantRecord(t *testing.T, r *Registry, payload []byte, name string, want any) {
 	t.Helper()
 	got := reflect.New(reflect.TypeOf(want).Elem()).Interface()

@@ -39,7 +39,7 @@ type generated struct {
 	}
 }
 
-// differential compares Go's results with Python's, and counts them.
+// differential compares Go's results with Python's, and counts the outcomes.
 type differential struct {
 	t               *testing.T
 	same, ambiguous int
@@ -130,7 +130,7 @@ func structFor(t *testing.T, text string) reflect.Type {
 	return goTypeFor(root, nil)
 }
 
-// goTypeFor returns the Go type that a user might declare for a. outer lists the enclosing records.
+// goTypeFor returns the Go type that a user might declare for an Avro type. outer lists the enclosing records.
 func goTypeFor(a *avroType, outer []*avroType) reflect.Type {
 	leaves := map[string]any{
 		"boolean": false, "int": int32(0), "long": int64(0), "float": float32(0), "double": 0.0,

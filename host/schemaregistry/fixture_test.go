@@ -96,7 +96,7 @@ func (s *server) client(opts ...Option) *Registry {
 	return r
 }
 
-// add registers a schema that refers to the first versions of some subjects, and returns its ID.
+// add registers a schema and returns its ID. The schema refers to version 1 of each subject in references.
 func (s *server) add(subject string, format sr.SchemaType, text string, references ...string) int {
 	s.t.Helper()
 	schema := sr.Schema{Type: format, Schema: text}
@@ -108,7 +108,7 @@ func (s *server) add(subject string, format sr.SchemaType, text string, referenc
 	return id
 }
 
-// payload registers a schema, and returns its ID followed by body.
+// payload registers a schema, and returns body with that schema's ID as a prefix.
 func (s *server) payload(format sr.SchemaType, text, body string) []byte {
 	s.t.Helper()
 	return append(frame(s.add("producer", format, text), nil), body...)

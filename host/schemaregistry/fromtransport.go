@@ -27,7 +27,7 @@ type transportCodec struct {
 
 var _ schemacodec.TransportCodec = transportCodec{}
 
-// transportKey includes the endpoint, because two brokers can use the same reference.
+// transportKey is the cache key of a schema. It includes the endpoint, because two brokers can use the same reference.
 type transportKey struct {
 	finder    schemacodec.Finder
 	reference string
@@ -111,7 +111,7 @@ func (c transportCodec) recordName(ctx context.Context, m core.Message) (string,
 	return record.name(), nil
 }
 
-// find returns the type and the data of a payload.
+// find looks up the schema that reference names, and returns the payload's record type and encoded data.
 func (c transportCodec) find(ctx context.Context, reference string, payload []byte) (record, []byte, error) {
 	if len(reference) > maxReferenceBytes || !utf8.ValidString(reference) {
 		return nil, nil, errors.New("the reference is too long or not UTF-8; remove the header " + core.SchemaHeader)
@@ -149,7 +149,7 @@ func (l transportLoader) load(ctx context.Context, key transportKey) (_ schema, 
 	return parse(source{format: sr.TypeAvro, text: definition}, l.local)
 }
 
-// otherFormat is a schema whose payloads are left to the host's other codecs.
+// otherFormat stands for a schema in an unsupported format. The host's other codecs decode such payloads.
 type otherFormat struct{}
 
 func (s otherFormat) record(body []byte) (record, []byte, error) { return s, body, nil }

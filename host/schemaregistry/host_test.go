@@ -53,7 +53,7 @@ func keep[T any](s *shop) host.Handler[T] {
 	}
 }
 
-// withAndWithoutRouting runs test twice, because routing needs the schema before decoding does.
+// withAndWithoutRouting runs test with Handle and with HandleTypes, which fetches the schema earlier, to route.
 func withAndWithoutRouting(t *testing.T, test func(*testing.T, *shop, *hosttest.Service)) {
 	for name, register := range map[string]func(*shop){"Handle": (*shop).handle, "HandleTypes": (*shop).route} {
 		t.Run(name, func(t *testing.T) {

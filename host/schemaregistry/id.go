@@ -18,7 +18,7 @@ const (
 	// unknownWait is how long messages wait for an ID that the registry does not know. The replica
 	// that answers may be behind the one that registered it.
 	unknownWait = 5 * time.Second
-	// unknownMemory is how long an unknown ID is remembered at least.
+	// unknownMemory is the minimum time for which an unknown schema ID is remembered.
 	unknownMemory = time.Hour
 )
 
@@ -27,7 +27,7 @@ var (
 	errBadHeader = errors.New("the header " + schemacodec.IDHeader + " holds no schema ID; correct its producer, or remove it")
 )
 
-// schemaID is a numeric ID or a GUID as it is sent, padded with zeros.
+// schemaID holds the wire format of a numeric ID or a GUID, padded with zeros.
 type schemaID [17]byte
 
 // unknownIDs records when the registry first reported each ID as unknown.
@@ -36,8 +36,8 @@ type unknownIDs struct {
 	since map[schemaID]time.Time
 }
 
-// splitID returns the schema ID of m, and what follows it. A header takes precedence, as in
-// Confluent's clients, because an Avro value can start like an ID.
+// splitID returns the schema ID of m, and the encoded value. An ID in a header takes precedence, as in
+// Confluent's clients, because the first bytes of an Avro value can look like an ID prefix.
 func splitID(m *core.Message) (id schemaID, body []byte, err error) {
 	value, _ := m.Headers.Get(schemacodec.IDHeader)
 	if len(value) == 0 {
@@ -58,7 +58,7 @@ func splitID(m *core.Message) (id schemaID, body []byte, err error) {
 	return id, m.Payload, nil
 }
 
-// split returns either a number or a GUID.
+// split decodes id, which holds either a number or a GUID.
 func (id schemaID) split() (number int, guid string) {
 	number, guid, _, _ = header.DecodeIDOrGUID(id[:]) // cannot fail, because splitID has validated the ID
 	return number, guid
@@ -72,8 +72,8 @@ func (id schemaID) String() string {
 	return fmt.Sprint("schema ID ", number)
 }
 
-// mayBeNew reports whether messages should keep waiting for id to be registered. It is false for new IDs
-// while too many are unknown, because that suggests payloads in another format.
+// mayBeNew reports whether messages should keep waiting for id to be registered. If too many IDs are already
+// unknown, it returns false for further ones, because the payloads are then probably in another format.
 func (u *unknownIDs) mayBeNew(id schemaID) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

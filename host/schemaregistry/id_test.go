@@ -64,7 +64,7 @@ func TestUnknownIDIsWaitedForOnce(t *testing.T) {
 
 func TestIDInAHeaderTakesPrecedence(t *testing.T) {
 	withAndWithoutRouting(t, func(t *testing.T, s *shop, service *hosttest.Service) {
-		// The payload below starts with a zero byte and four more, so it could be mistaken for a schema ID.
+		// The payload below starts with a zero byte, so its first five bytes could be mistaken for a schema ID prefix.
 		id := s.server.add("orders-value", sr.TypeAvro, avroText("shop.Placed", idField, `{"name":"n","type":"float"}`, centsField))
 		for _, value := range [][]byte{frame(id, nil), []byte("7")} {
 			headers := core.Headers{{Name: "__value_schema_id", Value: value}}

@@ -23,7 +23,7 @@ import (
 // maxJSONSchemaDepth limits the nesting of a JSON schema, because compiling 1,000 levels takes seconds.
 const maxJSONSchemaDepth = 128
 
-// jsonSchema is a JSON schema and its only record.
+// jsonSchema is a JSON schema. It describes a single type, so it implements both schema and record.
 type jsonSchema struct {
 	text, title string
 	local       map[reflect.Type]*jsonSchema
@@ -67,7 +67,7 @@ func (s *jsonSchema) decode(data []byte, v any) error {
 	return charset.Unmarshal(data, "", v, json.Unmarshal)
 }
 
-// jsonEncoder validates each value, because consumers trust the schema ID.
+// jsonEncoder returns an encoder that validates each value, because consumers assume that it fits the schema.
 func jsonEncoder(id int, src source) (encoder, error) {
 	validator, err := compileJSON(src)
 	if err != nil {

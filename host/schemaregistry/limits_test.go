@@ -65,7 +65,7 @@ func TestFalseArrayLengthsAllocateLittle(t *testing.T) {
 	}
 	const items = 20_000
 	s := newServer(t)
-	// Each level claims as many items as the payload could hold.
+	// Each of the 300 nested arrays declares as many items as the whole payload could hold.
 	body := append(slices.Repeat(binary.AppendVarint(nil, items), 300), make([]byte, items)...)
 	payload := s.payload(sr.TypeAvro, treeAvro, string(body))
 	c := s.client().Codec()
@@ -130,7 +130,7 @@ func liveHeap() int {
 }
 
 func TestManySchemasTakeBoundedMemoryAndOutliveAnOutage(t *testing.T) {
-	const fields, schemas = 70, 250 // 3 kB each, and 85 MB if all stayed parsed
+	const fields, schemas = 70, 250 // each schema is 3 kB of text; keeping all of them parsed would take 85 MB
 	s := newServer(t)
 	text := avroText("R", numbered(fields, `{"name":"f%d","type":["null","int"]}`)...)
 	s.fail(answer(200, `{"schema":`+strconv.Quote(text)+`}`)) // the registry returns this schema for every ID

@@ -22,10 +22,10 @@ const maxSourceBytes = 16 << 20
 type loader struct {
 	client  *client
 	local   localSchemas
-	context string // such as ":.staging:", or "" for the default context
+	context string // the registry context, such as ":.staging:", or "" for the default one
 	sources *cache[schemaID, source]
 	unknown unknownIDs
-	parsing sync.Mutex // one parse at a time, which bounds their memory
+	parsing sync.Mutex // allows one parse at a time, which bounds the memory used for parsing
 }
 
 func newLoader(c *client, local localSchemas, subjectTemplate string) *loader {
@@ -47,7 +47,7 @@ func (l *loader) schema(ctx context.Context, id schemaID) (_ schema, size int, e
 func (l *loader) source(ctx context.Context, id schemaID) (_ source, size int, err error) {
 	raw, err := l.fetch(ctx, id)
 	if raw.Type != sr.TypeAvro {
-		raw.References = nil // only Avro needs them to decode
+		raw.References = nil // only Avro needs the referenced schemas to decode
 	}
 	var src source
 	if err == nil {

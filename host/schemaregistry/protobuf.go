@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// maxMessageDepth limits the nesting of message declarations, and so the length of an index.
+// maxMessageDepth limits the nesting of message declarations, and so the length of a payload's message index.
 const maxMessageDepth = 32
 
 var (
@@ -28,7 +28,7 @@ var (
 type protoScope struct {
 	fullName string
 	messages []*protoScope
-	size     int // estimated bytes in memory
+	size     int // the estimated memory use, in bytes
 }
 
 // parseProtobuf reads a .proto file, or the base64 descriptor that some registries return.

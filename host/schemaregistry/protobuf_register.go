@@ -19,7 +19,7 @@ import (
 type protoImports struct {
 	client   *client
 	context  string         // the registry context of the importing file's subject, or ""
-	versions map[string]int // by path
+	versions map[string]int // the registered version of each imported file, by path
 }
 
 // schema registers the imports of file, and returns its schema with references to them.
@@ -56,7 +56,7 @@ func (p protoImports) register(ctx context.Context, file protoreflect.FileDescri
 	return err
 }
 
-// builtIn reports whether registries know a file without a reference.
+// builtIn reports whether registries already include a .proto file, so that importing it needs no reference.
 func builtIn(path string) bool {
 	return strings.HasPrefix(path, "google/protobuf/") || strings.HasPrefix(path, "google/type/") || strings.HasPrefix(path, "confluent/")
 }

@@ -104,7 +104,7 @@ func TestPythonSendsTheSchemasGUIDInAHeader(t *testing.T) {
 	exchangeWithPython(t, fake.URL(), true)
 }
 
-// exchangeWithPython sends each format to Confluent's serializers, and reads what they send back.
+// exchangeWithPython sends a message in each format to Confluent's Python serializers, and decodes their replies.
 func exchangeWithPython(t *testing.T, url string, inHeader bool) {
 	type shipped struct {
 		At   time.Time `avro:"at"`

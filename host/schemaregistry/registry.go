@@ -61,7 +61,7 @@ type Registry struct {
 	schemas  *cache[schemaID, schema]
 	encoders *cache[publication, encoder]
 
-	transport *transportCodec // set by FromTransport, in place of the fields above
+	transport *transportCodec // set only by FromTransport, which leaves the fields above empty
 }
 
 // New returns a client of the registry at an http or https URL. It does not connect. Separate the URLs

@@ -89,7 +89,7 @@ func indirect(t reflect.Type) reflect.Type {
 	return t
 }
 
-// wrongRecord reports a record that belongs to another Go type.
+// wrongRecord returns the error for decoding a record into a Go type that is meant for another record.
 func wrongRecord(got, want string) error {
 	return fmt.Errorf("the record is %.200q, not %q; give each record its own type, and route with host.HandleTypes", got, want)
 }

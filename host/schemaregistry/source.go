@@ -13,13 +13,13 @@ import (
 const (
 	// maxSchemaBytes limits the text of a schema and its references.
 	maxSchemaBytes = 1 << 20
-	// maxReferences limits the requests for one schema. It counts indirect references too.
+	// maxReferences limits a schema's direct and indirect references, and so the requests needed to fetch it.
 	maxReferences = 100
 )
 
 var errTooLarge = fmt.Errorf("the schema is larger than the limit of %d bytes; split it, or handle []byte", maxSchemaBytes)
 
-// source is the text of a schema and of all that it refers to.
+// source holds the text of a schema and of every schema that it refers to.
 type source struct {
 	format     sr.SchemaType
 	text       string

@@ -18,7 +18,7 @@ const maxVersions = 100
 
 var errNoMatch = errors.New("no registered schema matches")
 
-// encoder returns the whole payload for a value.
+// encoder encodes a value as a complete payload, including the schema ID.
 type encoder func(v any) ([]byte, error)
 
 // publication holds everything that determines which schema a value is published under.
@@ -108,7 +108,7 @@ func (s subjects) find(ctx context.Context, subject string, p publication, own s
 	return s.build(ctx, found, p)
 }
 
-// search returns an encoder for the newest version that has p's record.
+// search returns an encoder for the subject's newest version that contains the record for p's Go type.
 func (s subjects) search(ctx context.Context, subject string, p publication, format sr.SchemaType) (_ encoder, size int, err error) {
 	versions, err := s.client.versions(ctx, subject)
 	if err != nil {
@@ -140,7 +140,7 @@ func (s subjects) build(ctx context.Context, found sr.SubjectSchema, p publicati
 			return nil, 0, err
 		}
 		e, err := file.encoder(found.ID, string(p.message.FullName()))
-		return e, 0, err // size 0: the encoder keeps only the message index
+		return e, 0, err // the size is 0, because the encoder does not keep the parsed file
 	}
 	src, err := fetchSource(ctx, s.client, found)
 	if err != nil {

@@ -24,8 +24,8 @@ const (
 	maxResponseBytes = 4 * maxSchemaBytes
 )
 
-// transport limits the time and the memory that requests take. After an error, the client tries
-// the registry's next URL.
+// transport is an http.RoundTripper that limits the time and memory of each request. After an error, the
+// client tries the registry's next URL.
 type transport struct {
 	next     http.RoundTripper
 	timeout  time.Duration
@@ -46,7 +46,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// read returns a response whose body is in memory.
+// read sends a request, and reads the whole response body into memory.
 func (t *transport) read(req *http.Request) (*http.Response, error) {
 	resp, err := t.next.RoundTrip(req)
 	if err != nil {

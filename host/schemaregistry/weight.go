@@ -13,7 +13,7 @@ import (
 const (
 	// maxParsedBytes limits one parsed schema.
 	maxParsedBytes = 48 << 20
-	// maxCachedBytes limits the parsed schemas in a cache. The process grows by almost three times as much.
+	// maxCachedBytes limits the parsed schemas in a cache. A full cache adds almost three times this to the process.
 	maxCachedBytes = 36 << 20
 	// maxNameBytes limits a name, because each nested type's full name repeats the enclosing names.
 	maxNameBytes = 512
@@ -23,7 +23,7 @@ const (
 	maxProtoDepth = 2 * maxMessageDepth
 )
 
-// The approximate bytes that the libraries need for parts of a schema.
+// The approximate memory, in bytes, that the libraries need for each part of a schema.
 const (
 	avroBracketBytes = 2500
 	avroTokenBytes   = 100
@@ -32,7 +32,7 @@ const (
 
 var errTooHeavy = fmt.Errorf("the parsed schema would take more than %d MiB; split it, or handle []byte", maxParsedBytes>>20)
 
-// weighAvro adds the memory that an Avro schema takes to total. It leaves syntax errors to the parser.
+// weighAvro adds an Avro schema's estimated memory use to *total. It leaves syntax errors to the parser.
 func weighAvro(text string, total *int) error {
 	*total += 2 * len(text)
 	tokens := json.NewDecoder(strings.NewReader(text))

@@ -36,7 +36,7 @@ import (
 // cleanup runs out of time.
 type App struct {
 	log      *slog.Logger
-	database *postgres.Journal // nil with SQLite
+	database *postgres.Journal // the PostgreSQL journal; nil if the journal is SQLite
 
 	mu         sync.Mutex
 	setupEnded bool
@@ -67,7 +67,7 @@ func (a *App) SQLDB() (*sql.DB, error) {
 	return journal.Shared().(sqlStore).SQLDB(pool), nil
 }
 
-// sqlStore is a method of the journal that is not part of its public API.
+// sqlStore gives access to a method of the journal that is not part of its public API.
 type sqlStore interface{ SQLDB(*pgxpool.Pool) *sql.DB }
 
 // Serve opens the port server.Addr and returns. The service starts the server once publishers
@@ -107,7 +107,7 @@ func (a *App) Cleanup(f func(context.Context) error) {
 	a.cleanups = append(a.cleanups, f)
 }
 
-// endSetup returns the servers, and refuses further ones.
+// endSetup returns the HTTP servers that Setup added, and makes later calls of Serve fail.
 func (a *App) endSetup() httpServers {
 	a.mu.Lock()
 	defer a.mu.Unlock()

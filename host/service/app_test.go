@@ -35,7 +35,7 @@ type application struct {
 	result chan error
 	stop   context.CancelFunc
 
-	// A test may replace these before it calls run. setup runs as the last step of Service.Setup.
+	// A test may replace these functions before it calls run. setup runs as the last step of Service.Setup.
 	setup   func(context.Context, *App) error
 	handle  host.Handler[int]
 	request http.HandlerFunc
@@ -141,7 +141,7 @@ func (a *application) expectResponse(result <-chan error) {
 	}
 }
 
-// hang reports an event and blocks until the test ends.
+// hang sends event to a.events, and then blocks until the test ends.
 func (a *application) hang(event string) error {
 	a.events <- event
 	<-a.t.Context().Done()

@@ -97,7 +97,7 @@ func parseFlags(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	return &serve.UsageError{Err: fmt.Errorf("%w; see %s --help", err, flags.Name())}
 }
 
-// jsonFlag adds --output, and returns whether it selects JSON.
+// jsonFlag adds the flag --output. After parsing, the returned bool is true if the flag selects JSON.
 func jsonFlag(flags *flag.FlagSet) *bool {
 	isJSON := new(bool)
 	flags.Func("output", "output `format`: text (the default) or json", func(format string) error {

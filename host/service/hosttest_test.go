@@ -37,7 +37,7 @@ func forwarder(transport string, handler host.Handler[int], rules ...host.Rule) 
 	}
 }
 
-// failures records why a test would have failed.
+// failures is a testing.TB that records failures instead of failing the test.
 type failures struct {
 	testing.TB
 	text string
@@ -51,7 +51,7 @@ func (f *failures) Fatalf(format string, args ...any) {
 }
 
 func TestHosttestRetriesAsTheTransportWould(t *testing.T) {
-	// A local retry acks once, a native retry has a verdict for each attempt, and a stream has no acks.
+	// The broker sees one ack for a local retry, one verdict per attempt for a native retry, and no acks on a stream.
 	for transport, want := range map[string]struct {
 		verdicts int
 		last     string

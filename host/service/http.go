@@ -44,7 +44,7 @@ func (s httpServer) serve() error {
 	return s.server.Serve(s.listener)
 }
 
-func (s httpServer) closeListener() { _ = s.listener.Close() } // the server may have closed it
+func (s httpServer) closeListener() { _ = s.listener.Close() } // ignore the error, because the server may have closed it already
 
 func (s httpServer) shutdown(ctx context.Context) error {
 	defer s.closeListener() // Shutdown does not close the listener of a server that never started
@@ -56,7 +56,7 @@ func (s httpServer) shutdown(ctx context.Context) error {
 	return err
 }
 
-// start serves in the background. The channel receives an error for each server that stops.
+// start runs the servers in the background. The returned channel receives an error for each server that stops.
 func (all httpServers) start(log *slog.Logger) <-chan error {
 	stopped := make(chan error, len(all))
 	for _, s := range all {

@@ -39,7 +39,7 @@ func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) er
 	if len(servers) > 0 {
 		l.host.StayUp()
 	}
-	hostCtx, stopHost := context.WithCancel(context.WithoutCancel(ctx)) // the host must outlast the requests
+	hostCtx, stopHost := context.WithCancel(context.WithoutCancel(ctx)) // the host must keep running until the HTTP requests have finished
 	defer stopHost()
 	running := startTask(hostCtx, l.host.Run)
 	serveErr := l.serve(ctx, servers)
@@ -53,7 +53,7 @@ func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) er
 	return result(running.err, serveErr, requestsErr, l.cleanUp(shutdown))
 }
 
-// setupError returns the error that prevents startup, or nil. Call it once ctx or Setup has ended.
+// setupError returns the error that prevents startup, or nil. Call it once ctx is done or Setup has returned.
 func setupError(ctx context.Context, settingUp *task) error {
 	switch {
 	case ctx.Err() != nil:
@@ -124,10 +124,10 @@ func unfinished(ctx context.Context, what string) error {
 	return fmt.Errorf("%w: %s did not finish; shorten that work, or raise host.WithDrainLimit", serve.ErrShutdownTimeout, what)
 }
 
-// task is a call on its own goroutine, so that shutdown can abandon it.
+// task is a function call that runs on its own goroutine, so that shutdown can abandon it.
 type task struct {
 	done chan struct{}
-	err  error // valid once done is closed
+	err  error // the call's result; valid once the channel done is closed
 }
 
 func startTask(ctx context.Context, f func(context.Context) error) *task {

@@ -72,7 +72,7 @@ type Service struct {
 // missing, and shuts down only its own providers.
 func (s Service) Run(ctx context.Context) error { return s.run(ctx, admin.Options{}) }
 
-// run is Run with the admin options that flags have set.
+// run implements Run. flags holds the admin options from the command line.
 func (s Service) run(ctx context.Context, flags admin.Options) error {
 	journal, err := s.check()
 	if err != nil {

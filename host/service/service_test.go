@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// orders returns a service that reads from b, and a channel that receives each host that the service creates.
+// orders returns a service that reads from the broker b. Each host that it creates is sent on the returned channel.
 func orders(t *testing.T, b *hosttest.Broker, handler host.Handler[int]) (Service, <-chan *host.Host) {
 	hosts := make(chan *host.Host, 10)
 	return Service{

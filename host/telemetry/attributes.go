@@ -35,8 +35,8 @@ const headerCorrelationID = "correlation-id"
 // vendorSystems are the well-known values of messaging.system that start with a vendor's name.
 var vendorSystems = []attribute.KeyValue{semconv.MessagingSystemAWSSQS, semconv.MessagingSystemAWSSNS, semconv.MessagingSystemGCPPubSub}
 
-// spanSystem returns the messaging.system of a transport's spans. That is its name, with the vendor
-// in front if the conventions spell it so. Metrics have the plain name, because Prometheus queries
+// spanSystem returns the messaging.system attribute for a transport's spans. That is the transport's name,
+// with a vendor prefix if the conventions have one. Metrics use the plain name, because Prometheus queries
 // depend on it.
 func spanSystem(transport string) string {
 	for _, known := range vendorSystems {
@@ -65,7 +65,7 @@ func processAttributes(m host.Incoming, info host.TraceInfo) []attribute.KeyValu
 		semconv.MessagingDestinationName(sanitize(m.Name())),
 		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
 		semconv.MessagingMessageID(info.MessageID))
-	if m.Name() != m.Subscription() { // the subscription is a pattern, for example
+	if m.Name() != m.Subscription() { // the names differ if the subscription is a pattern, for example
 		attrs = append(attrs, semconv.MessagingDestinationTemplate(m.Subscription()))
 	}
 	if n := m.Attempt(); n > 0 {
@@ -82,8 +82,8 @@ func sendAttributes(to core.Destination, transport string) []attribute.KeyValue 
 		keyEndpoint.String(to.Endpoint), semconv.MessagingDestinationName(sanitize(to.Name)))
 }
 
-// outgoingAttributes returns the message and correlation IDs from a published message's headers. Without
-// an ID header it omits the ID, which would be a hash of a message that middleware may still change.
+// outgoingAttributes returns the message and correlation IDs from a published message's headers. It omits the
+// message ID if no header has one, because the fallback is a hash of content that middleware may still change.
 func outgoingAttributes(o *host.Outgoing) (attrs []attribute.KeyValue) {
 	if o.Message.Headers.Has(core.IDHeader) {
 		attrs = appendText(attrs, semconv.MessagingMessageIDKey, o.Message.ID())

@@ -21,7 +21,7 @@ var bounds = [...]float64{
 // histogram records durations with two atomic operations. An SDK histogram would also look
 // up its attribute set for every message.
 type histogram struct {
-	sum     atomic.Uint64 // the bits of a float64 in seconds; in nanoseconds, the ages of old messages would overflow
+	sum     atomic.Uint64 // the total in seconds, as float64 bits; integer nanoseconds would overflow for message ages
 	buckets [len(bounds) + 1]atomic.Uint64
 }
 
@@ -40,7 +40,7 @@ func (h *histogram) record(d time.Duration) {
 }
 
 func (h *histogram) snapshot() metricdata.HistogramDataPoint[float64] {
-	limits := bounds // copied, because the reader owns the result
+	limits := bounds // copy the array, because the metric reader owns the result
 	p := metricdata.HistogramDataPoint[float64]{
 		Bounds: limits[:], BucketCounts: make([]uint64, len(h.buckets)), Sum: math.Float64frombits(h.sum.Load()),
 	}

@@ -106,8 +106,8 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(deadLetterAge, c.secondsSince(h.OldestDeadLetter))
 }
 
-// collectProblems reports 0 for the kinds that are absent. If a series just stopped, an OTLP
-// receiver would keep its last value.
+// collectProblems reports each kind of problem, with 0 for kinds that are absent. If a series just stopped,
+// an OTLP receiver would keep its last value.
 func collectProblems(c *collection, list []host.Problem) {
 	add := func(n int, kind string, critical bool) {
 		c.gauge(problems, n, attribute.String("kind", kind), attribute.String("severity", diagnosis.Severity(critical)))
@@ -121,8 +121,8 @@ func collectProblems(c *collection, list []host.Problem) {
 	}
 }
 
-// collectStalls omits the destinations, whose names can come from messages. Each kind of stall
-// always has a series with empty labels, so that the metric exists.
+// collectStalls reports the stalls, without their destinations, because those names can come from messages. Each
+// kind of stall always has a series with empty labels, so that the metric exists.
 func collectStalls(c *collection, stalls []host.Stall) {
 	add := func(s host.Stall) {
 		c.maxGauge(stallAge, c.secondsSince(s.Since), attribute.String("waits_for", s.WaitsFor),
@@ -195,8 +195,8 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	}
 }
 
-// collectWaiting reports a subscription's waiting messages. During a broker move they count as pending for
-// the move instead of as retries or held messages, because they have not failed.
+// collectWaiting reports a subscription's waiting messages. During a move to another broker, they count as pending
+// for that move instead of as retries or held messages, because they have not failed.
 func collectWaiting(c *collection, s *host.SubscriptionHealth, labels ...attribute.KeyValue) {
 	retries, keys, held := s.LocalRetries, s.HeldKeys, s.Held
 	if s.Moving {
@@ -215,7 +215,7 @@ func waitingForMove(s *host.SubscriptionHealth) int {
 	return s.LocalRetries + s.Held
 }
 
-// waitingRetries returns h.Waiting without the messages that wait for a move.
+// waitingRetries returns h.Waiting, minus the messages that only wait for a move to another broker.
 func waitingRetries(h *host.Health) int {
 	n := h.Waiting
 	for _, e := range h.Endpoints {

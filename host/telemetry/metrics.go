@@ -28,7 +28,7 @@ type Metrics struct {
 	shared atomic.Bool // set if several hosts use this Metrics, which is an error
 
 	handlers  registry[subscriptionKey, handlerStats]
-	publishes registry[string, publishStats] // by endpoint
+	publishes registry[string, publishStats] // the publish durations, by endpoint name
 }
 
 var _ host.PollingMeter = (*Metrics)(nil)
@@ -50,7 +50,7 @@ type durations [len(errorTypes)]histogram
 
 type handlerStats struct {
 	untyped durations
-	byType  registry[string, durations] // the host limits the number of types
+	byType  registry[string, durations] // the durations by message type; the host limits the number of types
 	age     histogram
 }
 

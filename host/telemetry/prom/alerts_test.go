@@ -73,7 +73,8 @@ func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {
 	}
 }
 
-// One promtool case must show an alert both firing and silent. Silence in a case about other metrics proves nothing.
+// Each alert must both fire and stay silent within one promtool case. Staying silent in a case about other
+// metrics would prove nothing.
 func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 	cases := strings.Split(readDeployFile(t, "alerts_test.yml"), "- name: ")
 	for _, rule := range strings.Split(readDeployFile(t, "alerts.yml"), "- alert: ")[1:] {
@@ -90,8 +91,8 @@ func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 func TestEveryKindOfProblemHasOneAlertOrIsExempt(t *testing.T) {
 	exempt := []string{
 		"source_unread",        // a worker may be stopped on purpose
-		"starting", "stopping", // part of every deploy
-		"unlisted", // this only marks a truncated list, which still has one problem of each kind
+		"starting", "stopping", // these two occur in every deploy
+		"unlisted", // this kind only marks a truncated list, which still has one problem of each kind
 	}
 	ownAlerts := map[string][]string{
 		"LongshoreMessagesLost":       {"lost"},

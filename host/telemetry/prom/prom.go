@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/telemetry"
 )
 
-// maxScrapes bounds concurrent scrapes, which usually need no authentication.
+// maxScrapes limits concurrent scrapes, because the metrics route usually needs no authentication.
 const maxScrapes = 8
 
 // Handler returns a handler for /metrics that serves m and the standard Go and process metrics.

@@ -197,7 +197,7 @@ func TestSubscriptionsWithOneNameShareTheirSeries(t *testing.T) {
 	})
 }
 
-// backlogs returns the metrics of two subscriptions, of which only one knows its backlog.
+// backlogs returns the metrics page for two subscriptions. Only one of them can report its backlog.
 func backlogs(t *testing.T) string {
 	metrics := telemetry.NewMetrics()
 	metrics.Bind(func() host.Health {
