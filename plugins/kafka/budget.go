@@ -69,8 +69,9 @@ func (b *budget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo
 	}
 }
 
-// adapt adjusts b.target, which stays small unless small fetches limit throughput. The argument starved
-// is true if the consumer had to wait for a fetch although the broker had a backlog.
+// adapt adjusts b.target. The target stays small unless small fetches limit throughput, as they do with a
+// fast handler or a distant broker. The argument starved is true if the consumer had to wait for a fetch
+// although the broker had a backlog.
 func (b *budget) adapt(starved bool) {
 	if starved {
 		b.target = min(b.target+b.target/4, maxFetchTarget)

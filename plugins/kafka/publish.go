@@ -37,7 +37,7 @@ type destination struct {
 	via     *producers  // the session's producers when openDestination last succeeded
 	client  *kgo.Client // the producer's client when openDestination last succeeded
 	checked bool        // true if openDestination succeeded, and no publish has had an unknown outcome since
-	next    link        // the chain position that the next ordered record must have; zero before the first
+	next    link        // the link that continues the latest chain; zero if no chain began since openDestination last checked
 }
 
 // publish is a queued record and the callback for its receipt.

@@ -18,9 +18,9 @@ const abandonedQuery = `SELECT ARRAY(
 		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
-// FindDestination warns about a misconfigured ID sequence, abandoned groups and a missing migration.
-// It also warns if the topic has no group, which is the only sign of a mistyped name. Dead-letter topics
-// often have no group, so they are exempt from that warning.
+// FindDestination warns about an ID sequence that hides messages, a missing migration, and the topic's
+// abandoned groups, which retain every message. It also warns if the topic has no group. Every topic exists, so
+// that is the only sign of a mistyped name. Dead-letter topics often have no group, so they are exempt.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if err := s.checkTopic(ctx, to.Name); err != nil || to.Subscribed || to.Purpose == pluginapi.PurposeDeadLetter {
 		return err

@@ -11,8 +11,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// deleteQuery deletes messages that are not leased, and unblocks the first remaining message of each key. It cannot
-// use release_keys, which would let the successor of a deleted middle message overtake the first one.
+// deleteQuery deletes messages that are not leased. It makes the first remaining message of each key due,
+// unless that message already has a due time. It cannot use release_keys, which would let the successor of a
+// deleted middle message overtake the first one.
 const deleteQuery = withIDs + andQueued + `, deleted AS (
 	DELETE FROM messages WHERE ctid = ANY (ARRAY(SELECT location FROM queued WHERE state <> 'leased')) RETURNING id
 ), undelivered AS (

@@ -135,7 +135,7 @@ func (r *reader) load(ctx context.Context, c claimed, maxBytes int64, began time
 	deliveries, others, readErr := r.read(ctx, c, maxBytes)
 	_, settleErr := r.db.settle(ctx, others)
 	var renewErr error
-	// The driver assumes that at most a tenth of a lease has passed on delivery. Renew the leases if more has.
+	// The driver starts timing the leases on delivery, and allows for a tenth to have passed. Renew them if more has.
 	if time.Since(began) > r.lease/10 {
 		deliveries, renewErr = r.renew(ctx, deliveries)
 	}
@@ -244,7 +244,8 @@ func pairHeaders(flat [][]byte) (headers core.Headers) {
 	return headers
 }
 
-// identity returns a message's identity. It includes the time, because a failover can reuse an ID.
+// identity returns a message's identity. It includes the time, because a failover to an asynchronous standby
+// can reuse an ID.
 func identity(id int64, publishedAt time.Time) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(id))      //nolint:gosec // only the bits matter
 	return binary.BigEndian.AppendUint64(b, uint64(publishedAt.UnixMicro())) //nolint:gosec // only the bits matter

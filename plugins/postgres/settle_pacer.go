@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// settlePause is the pause between batches of acks. It lasts for several commits, but far less than any lease.
+// settlePause is the pause between batches of acks. It is several times as long as a commit on a local disk,
+// and far shorter than the shortest lease.
 const settlePause = 10 * time.Millisecond
 
 // settlePacer keeps a subscription's acks from delaying its new messages.

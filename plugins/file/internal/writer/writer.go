@@ -64,7 +64,7 @@ type Writer struct {
 	size          int64 // expected file size
 	fd            int
 	rotated       []segment.Segment
-	lastPathCheck time.Time // when the path was last compared with the file
+	lastPathCheck time.Time // when the writer last checked that w.path still refers to the open file
 	stopErr       error     // permanent error that fails all further appends
 
 	table          *keyTable
@@ -300,7 +300,7 @@ func (w *Writer) close(stopErr error) error {
 		}
 		errs = append(errs, w.writeEndMark())
 	}
-	// Unlock before the final sync, so that the next writer need not wait for a slow disk.
+	// Nothing more is written, so unlock before the final sync. The next writer need not wait for a slow disk.
 	errs = append(errs, w.lock.Unlock())
 	if w.syncer != nil {
 		errs = append(errs, w.syncer.stop())

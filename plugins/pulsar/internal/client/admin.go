@@ -122,8 +122,8 @@ func (a *Admin) dialTLS(ctx context.Context, network, address string) (net.Conn,
 	return (&tls.Dialer{NetDialer: deadpeer.Dialer(), Config: config}).DialContext(ctx, network, address)
 }
 
-// refusal converts an HTTP error status to a fault. Pulsar always gives a reason in JSON, so a 404 without
-// a reason comes from some other server, and does not prove that the object is missing.
+// refusal converts an HTTP error status to a fault. Only Pulsar gives a reason in JSON, so a 404 without
+// a reason is taken to come from some other server, and does not prove that the object is missing.
 func (a *Admin) refusal(status int, body []byte) *core.Fault {
 	var answer struct {
 		Reason string `json:"reason"`

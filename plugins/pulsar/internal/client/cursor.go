@@ -35,7 +35,7 @@ func (c *Client) MarkDeletePosition(askLast func() lib.MessageID) lib.MessageID 
 // cursorQuery collects the broker's responses during one call of MarkDeletePosition.
 type cursorQuery struct {
 	mu    sync.Mutex
-	acked map[position]position // the mark-delete position, keyed by the partition's last entry
+	acked map[position]position // mark-delete positions by last entry; that entry's ledger identifies the partition
 }
 
 // add records a response. Responses do not name their subscription, so it keeps the lowest position for safety.

@@ -101,8 +101,8 @@ func (g *guard) onChunkRemoval(chunk string, fields liblog.Fields) {
 	g.discarded(fields, chunk, "it is a chunk of a message that its producer began again", "check that the second copy was delivered")
 }
 
-// onCorruptEntry keeps a corrupt entry unacked, by changing the ID that the library is about to ack
-// to -1:-1. A redelivery may be intact, or another client may support the entry's codec.
+// onCorruptEntry keeps a corrupt entry unacked. It changes the ID that the library is about to ack to -1:-1,
+// which precedes all entries. A redelivery may be intact, or another client may support the entry's codec.
 func (g *guard) onCorruptEntry(fields liblog.Fields) {
 	reason := fmt.Sprintf("it is corrupt (%v)", fields["validationError"])
 	id, ok := fields["msgID"].(entryID)

@@ -25,7 +25,7 @@ func (c *Client) ResetConnections() error { return c.events.sockets.reset() }
 // looked up among the process's file descriptors.
 type sockets struct {
 	mu    sync.Mutex
-	found map[int]socketID // the library's sockets by file descriptor; a descriptor may since have been reused
+	found map[int]socketID // the library's sockets by file descriptor, which may since have been closed or reused
 	err   error            // the error, if any, that prevents resetting the latest connection
 }
 

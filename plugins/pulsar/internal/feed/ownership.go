@@ -32,8 +32,8 @@ var (
 	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
 )
 
-// onFailover is called when the broker has chosen a partition's active consumer. The broker then rewinds
-// to the first unacked message, so it redelivers the messages that are dropped here.
+// onFailover is called when the broker has chosen a partition's active consumer. Whichever consumer it chose,
+// the broker has rewound to the first unacked message, so it redelivers the messages that are dropped here.
 func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
 		c.partition.unannounced.Store(false)

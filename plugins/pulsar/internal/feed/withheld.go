@@ -67,8 +67,9 @@ func sameEntry(id, other lib.MessageID) bool {
 	return other != nil && id.LedgerID() == other.LedgerID() && id.EntryID() == other.EntryID()
 }
 
-// withheld describes a stall in which c has reached the broker's limit of unacked messages, so the broker
-// sends no more. It returns "" if there is none. remote is nil if the admin API has not answered.
+// withheld returns a stall report if the broker sends c nothing because of its limit on unacked messages,
+// and otherwise "". It is a stall only if waiting retries, held-back acks or unreadable messages use up the limit.
+// remote holds the admin API's statistics for the subscription, or is nil if that API has not answered.
 func (c *consumer) withheld(remote *client.Subscription) string {
 	p := c.partition
 	newest, streak, moved := c.arrivals.sample()

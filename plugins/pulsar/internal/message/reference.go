@@ -62,7 +62,8 @@ func ParseReference(s string) (Reference, error) {
 // isDots reports whether part is "." or "..", which would change the meaning of a URL path.
 func isDots(part string) bool { return part == "." || part == ".." }
 
-// schemaPath returns the topic's path for schema requests. All partitions share one schema.
+// schemaPath returns the topic's path for schema requests. The path omits the partition and whether the topic
+// is persistent, because a schema depends on neither.
 func schemaPath(n topic.Name) string { return n.NamespacePath() + "/" + url.PathEscape(n.Local) }
 
 func (r Reference) String() string {

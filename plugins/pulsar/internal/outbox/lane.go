@@ -161,7 +161,8 @@ func (l *lane) publish(p *producer) {
 	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 
-// passesCheck runs a message's check, and reports whether it passed and p is still usable.
+// passesCheck runs a message's check, and reports whether it passed and p is still usable. The producer can
+// fail while the check waits.
 func (l *lane) passesCheck(next *post, p *producer) bool {
 	if next.check == nil {
 		return true
