@@ -19,7 +19,7 @@ type Declared struct {
 	Floor          time.Duration // largest value that the minimum retry delay grows to (see [Floor]); 0 = disabled
 	Forward        Route         // where messages are forwarded before the ack, if anywhere
 	Reply          Route         // where replies are sent before the ack, if anywhere
-	Publishes      []Route       // destinations of the handler's PublishWith calls
+	Publishes      []Route       // destinations of the Publishes rule, for messages sent after the handler returns
 	Panic          Reaction      // how a panic is treated; zero = retry
 	Undecodable    Reaction      // how an undecodable message is treated; zero = drop
 	Errors         []ErrorClass  // handler errors that have their own reaction

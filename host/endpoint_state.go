@@ -38,7 +38,7 @@ type attachedEndpoint struct {
 	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it
 	configured, inspected bool
 	usage                 usage
-	targetReports         []*transportpb.TargetReport // the plugin's report on each destination declared at startup
+	targetReports         []*transportpb.TargetReport // the plugin's report on each destination in usage, at the same index
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          frame.OptionCache           // message options that passed publishSchema
 
@@ -70,7 +70,7 @@ type servedSubscription struct {
 	causeHeaders    bool
 
 	forwardOptions []byte
-	forwardsCarry  bool // Forward passes the delivery's carry on to its destination
+	forwardsCarry  bool // the Forward destination asks for the delivery's carry, and uses the same transport
 	inbox          inboxState
 	registry       registryWatch
 	trends         subscriptionTrends

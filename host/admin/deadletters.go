@@ -144,7 +144,7 @@ func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLe
 	for _, l := range letters {
 		size += stored.LetterSize(&l.Letter)
 	}
-	// Large messages end a page early. Compare with half the byte limit, because PostgreSQL measures size differently.
+	// Large messages end a page early. Half the byte limit leaves a margin, because PostgreSQL counts their stored size.
 	if len(letters) > q.limit || size >= stored.PageBytes/2 {
 		p.NextAfter = p.Items[len(p.Items)-1].ID
 	}

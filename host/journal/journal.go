@@ -95,7 +95,7 @@ func (j *Journal) initialize() error {
 	if err := j.db.execScript("PRAGMA journal_mode = WAL"); err != nil {
 		return err
 	}
-	// Checkpoint now, because a crash loses the disk space reserved for checkpoints. A failure is not fatal.
+	// A crash frees the disk space that was reserved for this checkpoint, so run it now. A failure is not fatal.
 	_ = j.db.execScript("PRAGMA wal_checkpoint(PASSIVE)")
 	return j.db.transact(synced, func() (err error) {
 		if err := j.db.migrate(); err != nil {

@@ -126,7 +126,8 @@ func (c *claimer) findFirsts() ([]int64, error) {
 	return ids, err
 }
 
-// takeFirsts claims entries that do not wait behind another of their key. It flags any damaged entries it finds.
+// takeFirsts claims entries that are not held by an earlier entry or a dead letter of their key. It flags any
+// damaged entries it finds.
 func (c *claimer) takeFirsts() error {
 	for len(c.ids) < c.Messages && !c.full() {
 		// After the first iteration, ids starts with the entries that this claim

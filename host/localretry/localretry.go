@@ -138,7 +138,7 @@ type Stats struct {
 	Endpoint     string
 	Subscription string
 	Waiting      int // the number of entries, including claimed and held ones
-	Held         int // the number of entries that wait behind another with the same order key
+	Held         int // the number of entries that wait behind another entry or a dead letter of their order key
 	HeldKeys     int // the number of order keys, including those held only by a dead letter
 	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
 	NextDue time.Time

@@ -42,7 +42,7 @@ func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit in
 		e := journal.Entry{State: journal.StateWaiting}
 		e.ID, e.Due = stored.OutboxID(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)
-		e.Copy.To.Endpoint = endpoint // moving a message updates only the endpoint column, not the encoded copy
+		e.Copy.To.Endpoint = endpoint // a change of endpoint updates only that column, not the encoded copy
 		e.Copy.Endpoint = ""          // the outbox stores its dedup token in this field; see outboxRow
 		page = append(page, e)
 	})

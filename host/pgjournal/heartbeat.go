@@ -84,7 +84,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	}
 	view.Sources = r.sources.record
 	view.Lock = r.db.locks.reported.Load()
-	if r.db.standbyMissing.Load() { // report the missing standby instead, because locks are only held by commits that wait for it
+	if r.db.standbyMissing.Load() { // report the missing standby instead, because a commit keeps its locks while it waits
 		view.Lock = nil
 	}
 	r.view.Store(view)

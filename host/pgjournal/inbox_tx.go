@@ -110,7 +110,8 @@ func (t *inboxTx) release() {
 	t.conn = nil
 }
 
-// commit stores the messages and commits. That takes one round trip, or two if t.handler.exposed is set.
+// commit stores the messages and commits. That takes one round trip, or two if statements precede the COMMIT
+// and t.handler.exposed is set. In that case pgx must end the transaction itself.
 func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error {
 	if t.undoErr != nil { // the transaction has work that should have been undone
 		return t.undoErr

@@ -23,7 +23,7 @@ type Journal struct {
 	replica   *replica
 	cursors   laneCursors
 	claims    claims
-	replayed  sync.Map // maps each letter ID in a replay to the server's start time when the letter was read
+	replayed  sync.Map // the server's start time when a replay read each letter, by ID, until its result is recorded
 	closeOnce sync.Once
 
 	repeating atomic.Bool // true if the latest WriteLocal failed, so that the host will repeat it

@@ -126,7 +126,8 @@ func (s sharedStore) WatchOutbox(endpoint string, written func()) {
 // UseKeyLanes implements shared.Outbox.
 func (s sharedStore) UseKeyLanes() { s.j.db.keyLanes.Store(true) }
 
-// laneOf returns a new message's lane: a hash of its key or destination. Each lane is published in order.
+// laneOf returns a new message's lane: a hash of its key or destination. Relays of all releases publish each
+// lane in order.
 func (d *database) laneOf(c *host.Copy) int64 {
 	if key := stored.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
 		return hash(key) % shared.KeyLanes

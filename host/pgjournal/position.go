@@ -172,7 +172,7 @@ func (p *position) advance(r scanRequest, o observation, page arrivals) (next sc
 			p.floors[l] = p.id
 		}
 	}
-	if r.after == p.id { // only a scan's first page may advance the position, because rows may commit between pages
+	if r.after == p.id { // otherwise the IDs between p.id and this page were read too early, and more may have committed
 		p.id = max(p.id, min(p.settled, page.end))
 	}
 	next.after, p.complete = page.end, page.end == math.MaxInt64

@@ -160,6 +160,7 @@ func (s *outboxScanner) follow(life context.Context) {
 }
 
 // markedLanes is a SQL relation with alias l. Each row has a lane from mark.lanes, and the ID to read it after.
+// markArgs supplies its parameters.
 const markedLanes = "unnest($3::bytea[], $4::bigint[], $5::bigint[]) l (endpoint, lane, floor)"
 
 // inMarkedLane selects the remaining messages of the lane l from markedLanes, up to the ID $2.

@@ -33,8 +33,8 @@ const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + pgclient.Se
 const aboveFloor = "FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane AND id > l.floor ORDER BY id"
 
 // readNextLanes reads up to $7 lanes (ordered groups of outbox messages) after lane $5, except those in $6. It
-// skips from lane to lane in the index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses
-// a hash table, which matters when thousands of lanes are failing.
+// needs no position. It skips from lane to lane in the index, so a long lane does not slow down the others.
+// Unlike <> ALL, NOT IN uses a hash table, which matters when thousands of lanes are failing.
 const readNextLanes = `
 WITH RECURSIVE lanes (lane) AS (
 	SELECT $5::bigint

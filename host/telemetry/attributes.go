@@ -65,7 +65,7 @@ func processAttributes(m host.Incoming, info host.TraceInfo) []attribute.KeyValu
 		semconv.MessagingDestinationName(sanitize(m.Name())),
 		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
 		semconv.MessagingMessageID(info.MessageID))
-	if m.Name() != m.Subscription() { // the names differ if the subscription is a pattern, for example
+	if m.Name() != m.Subscription() { // as with a pattern; the span is named after the subscription, which is the template
 		attrs = append(attrs, semconv.MessagingDestinationTemplate(m.Subscription()))
 	}
 	if n := m.Attempt(); n > 0 {
