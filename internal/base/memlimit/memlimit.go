@@ -18,7 +18,7 @@ const (
 	// processBytes is the approximate memory use of an idle process.
 	processBytes = 16 * mebibyte
 	// copiesPerMessage is the memory used per byte of a message. A client library, gRPC and a decoder each
-	// copy it, and uncollected garbage doubles that. The rest is headroom for large messages.
+	// copy it, and uncollected garbage doubles that. Large messages also overshoot a byte limit.
 	copiesPerMessage = 16
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85

@@ -14,7 +14,7 @@ const (
 	userTimeout   = unix.TCP_USER_TIMEOUT // in milliseconds
 
 	// checksPerTimeout is how many times per timeout limitRetransmission checks the peer. That is often
-	// enough to set the user timeout before the last retransmission.
+	// enough to set the user timeout before the last retransmission within the timeout.
 	checksPerTimeout = 6
 )
 

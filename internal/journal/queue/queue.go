@@ -85,7 +85,8 @@ func (s *Set) Select(f Filter) (queues []*Queue, others []Place) {
 	return queues, others
 }
 
-// ComputedKeys returns a Place for each queue of f that uses ByKeyFunc. A search cannot see those keys.
+// ComputedKeys returns a Place for each queue of f that uses ByKeyFunc. A search by key sees only the key
+// header in those queues, not the computed keys.
 func (s *Set) ComputedKeys(f Filter) (places []Place) {
 	queues, _ := s.Select(f)
 	for _, q := range queues {

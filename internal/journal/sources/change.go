@@ -80,7 +80,8 @@ func (s *State) isRead(source *Source) bool {
 }
 
 // splitOutbox returns a notice that replicas use different brokers for an endpoint, so outbox messages may
-// go to a broker that nobody reads. It returns nil if a subscription of the endpoint already has that notice.
+// go to a broker that nobody reads. It returns nil if a subscription of the endpoint already has that notice,
+// or if the endpoint is not Watched and has no durable subscription in use.
 func (s *State) splitOutbox(from, to *Source) []Notice {
 	read := s.all(func(other *Source) bool {
 		return other.Endpoint == from.Endpoint && other.keepsMessages() && s.inUse(other)

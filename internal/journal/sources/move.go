@@ -140,7 +140,8 @@ func (s *State) Begin(endpoint string, limit int) error {
 	return nil
 }
 
-// ignoring returns the names of the live replicas that would ignore a move, because they report no sources.
+// ignoring returns the names of the live replicas that may have the endpoint, but have not reported their
+// sources. They would ignore a move.
 func (s *State) ignoring(endpoint string) (names []string) {
 	for _, r := range s.Live {
 		if s.Members[r.ID] == nil && (len(r.Endpoints) == 0 || slices.Contains(r.Endpoints, endpoint)) {

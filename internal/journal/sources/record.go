@@ -69,9 +69,9 @@ type Source struct {
 	Added time.Time `json:"added"`
 	Seen  time.Time `json:"seen"` // the last time that this source was known to be the current one for its name
 
-	// Watched means that replacing the source causes a notice even if it is empty. It is set when a replica
-	// uses the source outside a move, and cleared by a finished move or a dismissal. Read-only endpoints and
-	// earlier releases never set it.
+	// Watched means that replacing the source causes a notice even if it is empty. Use outside a move sets it
+	// for a durable subscription, and for an endpoint that does more than read (see needsWatch). A finished
+	// move or a dismissal clears it. Earlier releases never set it.
 	Watched bool `json:"watched,omitempty"`
 	Old     bool `json:"old,omitempty"`    // the source was in use when its endpoint's move began
 	Target  bool `json:"target,omitempty"` // the source was opened during a move, and has not been used outside one

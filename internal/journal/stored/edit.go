@@ -54,9 +54,9 @@ func NotEdited(id string) error {
 	return fmt.Errorf("edit dead letter %s: %w: it is being replayed: wait for the replay to end, or cancel it", id, fs.ErrInvalid)
 }
 
-// Imports returns the letters to insert for an import, each with a Key that detects a repeated import.
-// It omits a letter that the journal already has: one that the map `present` contains with the same ID,
-// message ID and time. The times may differ by tolerance.
+// Imports returns the letters to insert for an import. Each that has an ID gets a Key that detects a repeated
+// import. Imports omits a letter that the journal already has: one that the map `present` contains with the
+// same ID, message ID and time. The times may differ by tolerance.
 func Imports(letters []dlq.Letter, present map[string]dlq.Letter, tolerance time.Duration) (fresh []dlq.Letter) {
 	for _, l := range letters {
 		l.Message.Headers = l.Message.Headers.Without(hostHeaders...)

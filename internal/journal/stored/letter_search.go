@@ -122,8 +122,9 @@ func ReadPage(s *LetterSearch, limit int, read func(ids []int64, size int) ([]jo
 		}
 		page = append(page, more...)
 		if len(more) > 0 && len(more) < len(ids) {
+			// read may have stopped early, at a damaged letter whose size is unknown here.
 			id := ParseID(more[len(more)-1].ID)
-			s.pass(id, id) // continue after the last letter read, because read may have stopped early
+			s.pass(id, id) // continue after the last letter read
 		}
 	}
 	return page, nil

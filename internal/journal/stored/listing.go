@@ -57,7 +57,7 @@ func (l Listing) Resolve(ctx context.Context, f journaltype.Filter) (Selection, 
 
 // search returns up to limit entries with the MessageID of s. It scans all entries that match the rest
 // of s, because storing message IDs would slow down every write. It stops at the first page with a match,
-// so only an empty result marks the end.
+// which limits the size of the result. Only an empty result marks the end.
 func (l Listing) search(ctx context.Context, s Selection, after string, limit int) (found []journaltype.Entry, _ error) {
 	for len(found) == 0 {
 		page, err := l.read(ctx, s, after, PageEntries)

@@ -120,7 +120,7 @@ func (w *backlogWatch) recount() {
 	w.restart()
 }
 
-// restart replaces the plugin process. The new one gets no credit, so the message's state does not change.
+// restart kills the plugin and starts a new one. That gets no credit, so the message's state does not change.
 func (w *backlogWatch) restart() {
 	w.sub.p.Kill()
 	w.sub = w.t.StartConnected().Open(w.t.registration())

@@ -133,8 +133,8 @@ func caseRedeliveryAfterKill(t *Trial) {
 	expected := s.feedAndAckSome(9)
 	s.releaseHalf(expected)
 	if len(expected.lost) > 0 {
-		// A source without acks may keep its position in the resume state, which a plugin can send late.
-		// Wait for that state, or the next process would repeat the messages.
+		// A source without acks may keep its position in the resume state, which a plugin can send late and
+		// on another stream. Wait for that state, or the next process would repeat the messages.
 		s.waitUpTo(t.Subject.Quiet, func() bool { return false })
 		p.Ping()
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// longDelay returns a delay that is longer than a case runs, but below limit. A limit of 0 means unlimited.
+// longDelay returns a delay below limit, and longer than a case if limit allows. A limit of 0 means unlimited.
 func longDelay(limit time.Duration) time.Duration {
 	return min(cmp.Or(limit/10*9, time.Hour), time.Hour)
 }

@@ -32,8 +32,9 @@ func Inherited(allowed []string) []string {
 // EnvProblem is a likely mistake in the variables that the user has allowed a plugin to inherit.
 type EnvProblem struct{ Message, Fix string }
 
-// CheckEnv reports each pattern in "listed" that matches no variable. It also reports each variable in "asked"
-// (requested by the plugin) that is set but not passed on. Variables in "implied" are always passed on.
+// CheckEnv returns a problem for each pattern in "listed" that passes no variable. It adds one problem if
+// variables in "asked" (requested by the plugin) are set but not passed on. Variables in "implied" are passed
+// on without being listed.
 func CheckEnv(listed, implied, asked []string) (problems []EnvProblem) {
 	add := func(message, fix string) { problems = append(problems, EnvProblem{message, fix}) }
 	for _, pattern := range listed {

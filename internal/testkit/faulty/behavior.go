@@ -39,7 +39,7 @@ type Ownership struct {
 	HandsOver              bool // announces a handover before another process takes over; not a defect
 	HandsOverUnasked       bool // announces a handover to a host that does not accept handovers
 	DeliversDuringHandover bool // keeps delivering after it has announced a handover
-	VoidsDuringHandover    bool // cancels deliveries during a handover without waiting for the host's acks
+	VoidsDuringHandover    bool // voids deliveries during a handover without waiting for the host's verdicts
 	SharesDuringHandover   bool // lets the other process read at once, and sends no Void
 	ForgetsHandoverAcks    bool // answers DONE to acks during a handover, but does not commit them
 	// Confirm returns the responses to one ConfirmOwnership request. If it is nil, the plugin

@@ -188,8 +188,8 @@ func filterReceipts(f func(r *pb.Receipt) bool) func(rs []*pb.Receipt) []*pb.Rec
 	}
 }
 
-// mergeHeaders keeps one header per name. It either joins that name's values with commas,
-// or keeps only the last value.
+// mergeHeaders keeps one header per name. If join is set, it joins that name's values with commas.
+// Otherwise it keeps only the last value.
 func mergeHeaders(hs []*pb.Header, join bool) []*pb.Header {
 	var out []*pb.Header
 	byName := map[string]*pb.Header{}

@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// parse reads a history of words in the form VERB:MESSAGE@PROCESS. A message such as a2 is
-// version 2 of key a, and _2 has no key. A bare message is a whole successful run.
+// parse builds a history from a string such as "pub:a1 start:a1@p ok:a1@p". Each word is one event, written
+// VERB:MESSAGE with an optional @PROCESS. The message a1 has the key "a" and version 1, and _1 has no key.
+// A word without a verb, such as "a1", is short for "start:a1 ok:a1".
 func parse(t *testing.T, text string) (events []Event) {
 	t.Helper()
 	verbs := map[string]Event{

@@ -38,7 +38,7 @@ const (
 
 // The rules that CheckCosts applies.
 const (
-	// Repeated means that handlers ran again more often than the limit allows.
+	// Repeated means that handlers ran again too often. The violation names the message that passed the limit.
 	Repeated Rule = "repeated"
 	// ProbedAgain means that a circuit breaker probed with one message twice, although another was available.
 	ProbedAgain Rule = "probed again"

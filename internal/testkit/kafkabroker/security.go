@@ -43,7 +43,7 @@ listener.name.login.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.secur
 listener.name.login.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="%[3]s";
 `
 
-// Token returns an unsigned JWT for an OAUTHBEARER login as the given user.
+// Token returns an unsigned JWT for an OAUTHBEARER login as the given user. It expires after lifetime.
 func Token(user string, lifetime time.Duration) string {
 	encode := base64.RawURLEncoding.EncodeToString
 	expiry := float64(time.Now().Add(lifetime).UnixMilli()) / 1000

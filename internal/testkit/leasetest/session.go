@@ -19,7 +19,7 @@ const (
 	batchSize    = 10 // the most messages in one fetch or ack request, for a queue without Refunds
 )
 
-// Fault is a failure that a test can inject into a Session's acks and requeues.
+// Fault is a failure that a test can inject into a Session's verdicts, including lease extensions.
 type Fault string
 
 // The faults.

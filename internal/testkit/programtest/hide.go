@@ -53,7 +53,7 @@ func hideInstalled() error {
 }
 
 // withoutLongshore returns dir if it has none of longshore's programs. Otherwise it returns a
-// new directory with links to dir's other programs, because tests may need those.
+// directory under cache with links to dir's other programs, because tests may need those.
 func withoutLongshore(dir, cache string) (string, error) {
 	isLongshore := func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "longshore") }
 	entries, _ := os.ReadDir(dir) // PATH may name directories that do not exist

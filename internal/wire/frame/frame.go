@@ -114,7 +114,7 @@ type Outgoing struct {
 	Chain        uint64
 	ChainIndex   uint64
 	Options      []byte    // one JSON object, nil = none
-	Schedule     *Schedule // when to send the message, or nil; stays in the host and is not encoded
+	Schedule     *Schedule // nil if the message has no send time or schedule name; never leaves the host
 }
 
 // Schedule is the time at which the application wants a message to be sent.

@@ -46,7 +46,7 @@ type plugin struct {
 	supervised           bool
 	leakedMemory         [][]byte // memory that the leak defects keep alive
 	blockedRegistrations sync.Map // ids of the subscriptions that a defect prevents from reopening
-	cancelledDeliveries  sync.Map // maps a queue name to its last cancelled stream's unsettled entries; see AcksCancelledStream
+	cancelledDeliveries  sync.Map // for the AcksCancelledStream defect: the unacked messages of each queue's last cancelled stream
 }
 
 func newPlugin() *plugin {

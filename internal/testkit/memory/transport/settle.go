@@ -78,7 +78,7 @@ func (s *subscription) forgetAckedBefore(d *delivery) {
 }
 
 // waitForVoids waits until Receive has reported the deliveries that a disconnect invalidated.
-// The host then learns of them before it gets the results of the interrupted acks.
+// The host then learns of them before it gets the results of the interrupted verdicts.
 func (s *subscription) waitForVoids(ctx context.Context) {
 	s.mu.Lock()
 	reported := s.voidsReported

@@ -14,7 +14,8 @@ import (
 type Kind uint8
 
 // The frames that a plugin sends. The comments name the fields of Frame that each one uses.
-// Frame.Sub identifies the subscription, where there is one.
+// Frame.Sub identifies the subscription, where there is one. The broker also answers Subscribe, Unsubscribe
+// and Seek with Reply. It does not answer Handoff or Released.
 const (
 	_            Kind = iota
 	Hello             // gives the endpoint (Text), session (Data), PID (Num) and generation (Num2); Flag opens the session
@@ -25,7 +26,7 @@ const (
 	Settle            // carries verdicts in Items; the broker answers with Results
 	Publish           // carries messages in Items; the broker answers with Receipts
 	Request           // carries one request message in Items; the broker's Reply carries the response
-	Seek              // moves a subscription to a position, given by its kind (Num) and a time (Num2) or ID (Data)
+	Seek              // moves a subscription to a position, given by its kind (Num) and a time (Num2) or value (Data)
 	Bye               // announces a clean shutdown; the broker sends Reply
 	CommandDone       // reports that a Command has run; Fault is set if it failed
 	Handoff           // reports how many deliveries (Num) reached the host; Flag means that no more will
