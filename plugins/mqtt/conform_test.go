@@ -48,7 +48,7 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 // test adds the cases that need test hooks, such as a responder, and reruns some cases with other settings.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	// The suite publishes bursts that exceed the default queue limit.
+	// mosquitto.Start turns off the broker's queue limit, which the suite's bursts of messages would exceed.
 	address := mosquitto.Start(t, mosquitto.Config{Quiet: true}).Address()
 	for _, tt := range []struct {
 		name, address string

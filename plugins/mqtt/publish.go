@@ -76,7 +76,7 @@ func fill(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) *co
 }
 
 // keepRetainAndExpiry gives a forwarded message the retain flag and expiry of its original. The
-// original may have been received by any process.
+// original may have been received by any process, so the carry's Instance is not checked.
 func keepRetainAndExpiry(p *outbox.Post, m *pluginapi.Outgoing) {
 	if m.Message.Headers.Value(message.Retained) == "true" {
 		p.Retain = true

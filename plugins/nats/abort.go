@@ -12,7 +12,8 @@ import (
 const abortGrace = 500 * time.Millisecond
 
 // AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so the
-// connection is reset only if some publish may not have reached the server yet.
+// connection is reset only if some publish may not have reached the server yet. It stays open if the server
+// has read everything, as when only a stream is down.
 func (s *session) AbortPublishes(ctx context.Context) error {
 	reset := func() {
 		s.fail(errors.New("the connection was reset, so that unconfirmed publishes cannot arrive late"))

@@ -58,8 +58,8 @@ func (r *reader) keepOrder() {
 		r.sequence.abandon(pullTimeout) // the server may still send messages to the previous connection's pull request
 	}
 	r.sub.OnUnacked(r.unacked)
-	// Naks at shutdown could use up max_deliver, because in a rolling deploy each replica may nak the same
-	// message. Without that limit they are harmless, since KeepOrder counts attempts locally.
+	// Naks at shutdown could use up max_deliver, because the server counts every delivery, and in a rolling deploy
+	// each replica may nak the same message. Without that limit they are harmless: KeepOrder counts attempts locally.
 	if r.sub.Capabilities.MaxDeliveries == 0 {
 		r.sub.OnHandBack(r.handBack)
 	}

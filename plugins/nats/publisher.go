@@ -40,7 +40,7 @@ type publisher struct {
 	closed  bool
 	count   uint64
 	pending map[*nats.Msg]receiver // the messages that have no receipt yet
-	refused map[string][]*nats.Msg // by subject, the refused messages that wait for a lookup of the reason
+	refused map[string][]*nats.Msg // by subject, the refused messages that wait in order for a lookup of the reason
 	known   map[string][]string    // caches the subjects of existing streams by first token, for auto_create
 }
 

@@ -51,7 +51,7 @@ func (s *session) lookUp(ctx context.Context, o *origin) (*jetstream.ConsumerInf
 func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	// An ack identifies its message only by consumer name and sequence number. If the stream was
 	// recreated after the delivery, the ack would remove a different message. So if the subscription
-	// has stopped reading, first check that the same consumer still exists.
+	// has stopped reading or its consumer was deleted, first check that the same consumer still exists.
 	checked := make(map[*origin]error)
 	earlier := s.conn.LastError()
 	var m nats.Msg

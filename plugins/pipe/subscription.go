@@ -156,7 +156,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	switch {
 	case i.settings.Loopback && i.readFault == nil:
 		if !more() {
-			break // delay CaughtUp until there is credit, since a retry copy may still need delivery
+			break // a retry copy may still need credit, so delay CaughtUp; see stopDelayingReceipt
 		}
 		b.CaughtUp = !s.caughtUp
 		s.caughtUp = true

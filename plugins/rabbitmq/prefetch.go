@@ -10,7 +10,7 @@ import (
 
 // This file decides how large the prefetch should be, and resize.go changes it. A prefetched message is
 // unavailable to other replicas, ages toward the consumer timeout, and uses up a delivery at a restart.
-// The prefetch therefore starts at the number of workers, and grows only while the host has to wait.
+// The prefetch therefore starts at what the workers can handle at once, and grows only while the host has to wait.
 
 const (
 	// sparePrefetch is how far a quick handler's prefetch may exceed twice the host's window. It

@@ -29,7 +29,8 @@ const (
 	// busyPoll is how long a poll waits while the subscription has work. Shutdown lets such a poll finish, because
 	// a canceled poll could still receive the messages that shutdown requeues, and make them invisible again.
 	busyPoll = time.Second
-	// assumedSize is the message size that is assumed until one arrives. Ten such messages fit the default window.
+	// assumedSize is the message size that limitFor assumes until a message arrives. It is small enough that, with
+	// the host's default window, the first poll can ask for SQS's maximum of ten messages.
 	assumedSize = maxBytes / 2
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount

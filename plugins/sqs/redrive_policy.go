@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// safeReceives is the lowest maxReceiveCount that causes no warning. Each deploy can raise a prefetched
-// message's receive count several times.
+// safeReceives is the lowest maxReceiveCount that causes no warning. It allows for several deploys, in each of
+// which a prefetched message may pass through several replicas.
 const safeReceives = 10
 
 // redrivePolicy is a queue's dead-letter configuration. The zero value means that it has none.

@@ -85,7 +85,7 @@ func (s *session) FindDestination(ctx context.Context, target pluginapi.Target) 
 	return nil
 }
 
-// FindSource checks the queue, the permissions and the redrive policy at AWS. Inspect can only make assumptions.
+// FindSource checks the queue and the permissions. It also checks the redrive policy, which Inspect has to assume.
 func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
 	queue, _, err := parseSource(source)
 	if err != nil {

@@ -33,7 +33,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Wrap prefixes the operation to the message. A wrapped fault keeps its code and is not modified.
+// Wrap puts the operation's name before the error's message. If the error contains a Fault, Wrap returns
+// a copy with the same code, and leaves the original unchanged.
 func TestWrap(t *testing.T) {
 	advised := fault.Transient(core.FaultExhausted, "wait", "too many")
 	for _, tt := range []struct {

@@ -235,7 +235,7 @@ func (s *source) Read(b []byte) (n int, err error) {
 }
 
 // pace pauses between reads, but only on a plain TCP connection that just receives QoS 1 and 2 messages.
-// If the connection also publishes, a pause would delay acks and replies without the pacer noticing.
+// With other traffic, a pause would delay publish acks and replies without the pacer noticing.
 // TLS and WebSocket are excluded because they return only one record per read.
 func (s *source) pace() {
 	l := s.link

@@ -123,8 +123,8 @@ func (rt *Route) next() *Receiver {
 	return rc
 }
 
-// match finds a message's routes by subscription identifier, or by topic if the identifier is unknown. That
-// happens when an earlier process left a subscription with a different filter in the session.
+// match finds a message's routes by subscription identifier, or by topic if it has no known identifier. A stale
+// subscription that an earlier process left in the session may deliver the messages of its replacement.
 func (in *Intake) match(name string, identifiers []uint32) []*Route {
 	routes := in.matched[:0]
 	for _, id := range identifiers {

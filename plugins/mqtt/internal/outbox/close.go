@@ -69,7 +69,8 @@ func (o *Outbox) end(why *core.Fault) {
 	o.unlock()
 }
 
-// arm sets a timer that calls Outbox.ring at the given time, unless a timer is already set.
+// arm sets a timer that calls Outbox.ring at the given time. If a timer is already set, arm does nothing,
+// because that timer fires no later.
 func (o *Outbox) arm(at time.Time) {
 	if o.timer != nil {
 		return

@@ -85,8 +85,8 @@ func returning(name string) *core.Fault {
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-// because wraps the given cause as a publish fault for p. After Fail, the fault of a copy is permanent,
-// since retrying the copy would only delay the shutdown and would not affect the original message.
+// because wraps the given cause as a publish fault for p. After Fail, the fault of a copy is permanent.
+// Retries would only delay the shutdown, and the original message is treated the same either way.
 func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
 	f := fault.Wrap(fault.PublishTo(p.Message.Name), why)
 	f.Transient = f.Transient && (o.failed == nil || !p.Copy)

@@ -58,7 +58,8 @@ func (in *Intake) nextBatch(room pluginapi.Room) (pluginapi.Batch, bool) {
 	return b.end()
 }
 
-// takeFairShare adds one message that is not a retry copy, if enough copies have been delivered in a row.
+// takeFairShare keeps retry copies from starving new messages. If copies are queued and loopback.shouldYield
+// reports that they must yield, it adds one message from the next ready feed to b.
 func (in *Intake) takeFairShare(b *batch) {
 	in.mu.Lock()
 	if in.loopback.copies.len() == 0 || !in.loopback.shouldYield(in.loopbackStreak) {

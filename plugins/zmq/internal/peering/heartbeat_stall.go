@@ -31,7 +31,7 @@ const peekBytes = 1 << 20
 type stallState struct {
 	mu                sync.Mutex
 	firstPingAt       time.Time     // when the peer's first PING was seen; zero until then
-	stalledBeforePing time.Duration // how long we stopped reading before the first PING; see notePing
+	stalledBeforePing time.Duration // time not reading before the first PING; reset if the peer did not time out
 	lastSearched      bufferState   // state of the socket buffer when it was last searched for a PING
 }
 
