@@ -127,7 +127,8 @@ func (s *server) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRe
 
 func queueFromProto(q *transportpb.Queue) Queue { return Queue{Name: q.GetName(), Group: q.GetGroup()} }
 
-// nanosOrZero returns t in Unix nanoseconds, or 0 for the zero time. Unlike UnixNano, it saturates on overflow.
+// nanosOrZero returns t in Unix nanoseconds, or 0 for the zero time. Unlike UnixNano, it saturates on overflow,
+// so that a delay of centuries does not wrap into the past.
 func nanosOrZero(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

@@ -66,7 +66,8 @@ func (sub *subscription) roomChanged() {
 	}
 }
 
-// isOutdated reports whether the room has since shrunk, or has grown from zero. The caller holds sub.mu.
+// isOutdated reports whether the room has since shrunk, or has grown from zero. Receive must not run with
+// an outdated room. The caller holds sub.mu.
 func (sub *subscription) isOutdated(room Room) bool {
 	now := sub.room()
 	return now.Messages < room.Messages || now.Bytes < room.Bytes || room.Messages == 0 && now.Messages > 0

@@ -19,7 +19,7 @@ const (
 	// defaultHandoverTimeout applies to a handover whose context has no deadline.
 	defaultHandoverTimeout = time.Minute
 	// blindHandoverTimeout limits a handover if the host does not accept Handover messages. Such a host
-	// keeps starting messages from the revoked scopes, so a longer wait would gain little.
+	// keeps starting messages from the scopes being handed over, so a longer wait would gain little.
 	blindHandoverTimeout = time.Second
 	// confirmTimeout limits a call of ConfirmOwnership.
 	confirmTimeout = 5 * time.Second

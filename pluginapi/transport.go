@@ -314,8 +314,8 @@ type Outgoing struct {
 	// ChainIndex counts them from 0. Both are 0 unless the transport declares Publishing.Chains.
 	//
 	// The broker must never store a chained message ahead of an earlier one of the same chain and partition,
-	// unless the earlier one is itself invalid. Refuse a message with FaultCanceled if its predecessor
-	// failed or was not published on this connection. A new chain may end the previous chain.
+	// unless the earlier one is itself to blame (see [Receipt]). Refuse a message with FaultCanceled if its
+	// predecessor failed or was not published on this connection. A new chain may end the previous chain.
 	Chain, ChainIndex uint64
 }
 

@@ -51,7 +51,8 @@ func (p *Production) Shipped(o *Order) {
 	}
 }
 
-// complete places the orders in [from, to) and waits until they ship. Each customer has one client, to keep order.
+// complete places the orders in [from, to) and waits until they ship. Each customer has one client,
+// so a customer's orders commit in the order of their numbers.
 func (p *Production) complete(from, to int, place PlaceFunc) {
 	p.unshipped.Add(to - from)
 	for client := range Connections {

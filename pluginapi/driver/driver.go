@@ -37,7 +37,7 @@ type Driver[S any] struct {
 
 	// These optional fields are explained in [pluginapi.Spec].
 	OriginFormat      string             // the format of a message's position in a stored dead letter
-	Env               []string           // environment variables that the plugin would like to inherit
+	Env               []string           // environment variables that the plugin asks the user to allow
 	CloudEventsPrefix *string            // the prefix of a binary CloudEvent's header names
 	Tools             *pluginapi.Tools   // how CLI commands may use an endpoint
 	Typical           *core.Capabilities // the capabilities that package hosttest imitates

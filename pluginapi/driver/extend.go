@@ -18,7 +18,8 @@ const extensionsPerLease = 10
 
 // extendBuffered extends the leases of deliveries that are waiting for room at the host, until ctx ends.
 // Otherwise a pause would cost each message an attempt, possibly its last. If the source supports refunds
-// (requeues that cost no attempt), it refunds them instead, well before the host requeues earlier messages.
+// (requeues that cost no attempt), it refunds them instead. That happens well before the host requeues
+// the earlier messages of their keys.
 func (r *reader) extendBuffered(ctx context.Context) {
 	buf, s := r.buffer, &stream{reader: r}
 	interval := max(buf.caps.MaxHold/extensionsPerLease, time.Millisecond)

@@ -34,7 +34,7 @@ const (
 //
 // The receiveBuffer's mutex guards all fields.
 type lostAcks struct {
-	unsent []unsentAck // acks to send, oldest first; cannot grow during an outage, because nothing is fetched
+	unsent []unsentAck // acks to send, oldest first; bounded, because nothing is fetched during an outage
 	// recent and older hold the acks that may not have arrived, by Delivery.Identity.
 	recent, older map[string]pluginapi.Verdict
 	forgetful     bool // do not remember acks; see NeverAckUnseen

@@ -20,7 +20,7 @@ func (t transport[S]) Describe() pluginapi.Spec {
 	d := t.driver
 	ceilings := []core.Capabilities{pluginapi.HeldCapabilities(d.Capabilities)}
 	if c := ceilings[0]; c.Reject == core.RejectDeadLetters {
-		c.Reject = core.RejectDrops // add a ceiling for this mode, because CheckSource may switch to it
+		c.Reject = core.RejectDrops // CheckSource may switch to this mode, and no reject mode includes another
 		ceilings = append(ceilings, c)
 	}
 	return pluginapi.Spec{

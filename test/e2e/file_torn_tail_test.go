@@ -122,8 +122,8 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	live.terminate()
 }
 
-// ensureTornTail reports whether a file ends with a partial record. If there is none and the last
-// argument is true, it appends part of a record, as a killed writer would.
+// ensureTornTail reports whether the file ends with a partial record on return. If the last record is
+// complete and the flag must is set, it first tries to append a partial one, as a killed writer would.
 func ensureTornTail(t *testing.T, path string, must bool) bool {
 	t.Helper()
 	text := filetest.Read(t, path)

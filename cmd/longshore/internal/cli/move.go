@@ -158,8 +158,8 @@ delayed message is left, and add --assume-drained. All other checks still apply.
 	return cmd
 }
 
-// confirmFinish asks the operator to confirm that all readers have subscribed at the new broker. It asks
-// about warnings too, but only on a terminal, so that warnings do not block a script.
+// confirmFinish asks the operator whether the readers of any destinations have subscribed at the new broker,
+// which longshore cannot check. It asks about warnings only on a terminal, so that they do not block a script.
 func (a *App) confirmFinish(cmd *cobra.Command, p *sources.Progress) error {
 	if len(p.Warnings) > 0 && term.IsTerminal(a.In) {
 		if err := a.confirm("Finish despite the warnings", "the move continues"); err != nil {

@@ -68,7 +68,8 @@ journal, this applies to every replica. It does not close an open circuit breake
 	})
 }
 
-// pauseOrResumeCommand completes cmd, which is pause or resume. It calls the admin route of the same name.
+// pauseOrResumeCommand adds the arguments, flags and action that the pause and resume commands share.
+// The command's name selects the admin API route.
 func (a *App) pauseOrResumeCommand(cmd *cobra.Command) *cobra.Command {
 	var p pauseArgs
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

@@ -41,7 +41,7 @@ you give a service file, an entry that it does not use causes only a warning.
 Delete an entry from the lock file once no service uses it.`,
 		Example: "  longshore plugin sync service.yaml\n  longshore plugin sync --mirror /mnt/plugins --dir image/bin",
 		Args: func(cmd *cobra.Command, args []string) error {
-			// Refuse an empty value, as from an unset shell variable, which would select the default instead.
+			// Refuse an empty value, so that an unset shell variable cannot select the network or another directory.
 			for _, name := range []string{"dir", "mirror"} {
 				if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
 					return &usageError{cmd.CommandPath(), fmt.Errorf("--%s is empty", name)}

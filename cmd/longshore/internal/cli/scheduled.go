@@ -117,7 +117,7 @@ starts. Until then, the application can still replace or cancel a named message.
 	return cmd
 }
 
-// confirmSendNow asks for confirmation, because sending a message early, such as a timeout, cannot be undone.
+// confirmSendNow asks the operator before scheduled messages are sent early, because that cannot be undone.
 func (a *App) confirmSendNow(cmd *cobra.Command, s *retries.Store, c change) error {
 	if err := a.requireTerminal(cmd, "send the scheduled messages before their time"); err != nil {
 		return err

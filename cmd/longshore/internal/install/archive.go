@@ -41,9 +41,8 @@ func localFile(path string, sum []byte) fetcher {
 	}
 }
 
-// unpack saves r in dir and returns its SHA-256, which must equal sum unless that is empty. If the
-// file is an archive, unpack then replaces it with the plugins that it contains. No archive is
-// parsed before the check.
+// unpack saves r as a file in dir, and returns the file's SHA-256. If sum is not empty, the SHA-256 must
+// match it. Only after that check does unpack parse an archive and replace it with the plugins inside.
 func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) (string, error) {
 	path, hash := filepath.Join(dir, name), sha256.New()
 	if err := saveExecutable(path, io.TeeReader(&boundedReader{ctx: ctx, r: r}, hash)); err != nil {

@@ -96,7 +96,7 @@ func (l Locker) lockPlugin(ctx context.Context, lock *lockfile.File, o process.O
 	if err != nil {
 		return err
 	}
-	chosen := o.Path != "" || o.Checksum != "" // the service file pins this exact build
+	chosen := o.Path != "" || o.Checksum != "" // with an explicit path or checksum, the service can use no other build
 	if isOlder(entry, old) && !chosen && !l.Downgrade {
 		_, _ = fmt.Fprintf(l.Progress, "Warning: kept the locked %s %q, because the installed %q is older. To lock that one, add --downgrade.\n",
 			o.Name, releaseName(old, entry), releaseName(entry, old))

@@ -34,7 +34,7 @@ type Sync struct {
 	Lock     *lockfile.File
 	Client   *http.Client
 	Nearby   []string // files outside the plugin directories that may be locked builds
-	Mirror   string   // if set, a directory to fetch all builds from, instead of their recorded origins
+	Mirror   string   // if set, a directory to fetch builds from, instead of their recorded origins
 	Checkout string   // the clone that this program was built in
 	Optional []string // the plugins that are left out with a warning if they cannot be fetched
 	Progress io.Writer

@@ -17,7 +17,7 @@ type OutboxTotal struct {
 	Endpoint       string              `json:"endpoint"`
 	Waiting        int                 `json:"waiting"`
 	Orphaned       bool                `json:"orphaned"`        // the service is unknown, or no longer has this endpoint
-	UnknownService bool                `json:"unknown_service"` // the database has no other record of this service
+	UnknownService bool                `json:"unknown_service"` // Service is not the journal's own, and the database has no other record of it
 	Destinations   []OutboxDestination `json:"destinations"`    // only the few destinations with the oldest messages
 
 	placeholder string // replaces the journal argument in suggested commands

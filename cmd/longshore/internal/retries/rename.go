@@ -54,8 +54,8 @@ func (m Renamed) Text() string {
 // Empty reports whether nothing was renamed.
 func (m Renamed) Empty() bool { return m.Retries+m.Scheduled+m.DeadLetters+m.Outbox == 0 }
 
-// Rename reassigns stored messages to another endpoint or subscription. After an error, the result counts
-// the messages renamed so far.
+// Rename reassigns stored messages to another endpoint, subscription, destination or service. After an
+// error, the result counts the messages renamed so far.
 func (s *Store) Rename(ctx context.Context, m operator.Rename) (Renamed, error) {
 	if m.Subscription != "" && m.Endpoint == "" {
 		endpoints, err := s.endpointsOf(ctx, m.Subscription)

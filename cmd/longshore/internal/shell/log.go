@@ -20,7 +20,7 @@ func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
 		if a.Equal(slog.String("option", "MaxAttempts")) || a.Equal(slog.String("code", core.LogUnsettled.String())) {
 			return nil
 		}
-		if a.Equal(slog.String("code", core.LogProblem.String())) { // skip logs about the host's health problems too
+		if a.Equal(slog.String("code", core.LogProblem.String())) { // drop these too, because a client has no problem list to consult
 			return nil
 		}
 		if a.Key != "place" {
