@@ -15,7 +15,8 @@ import (
 const lateWrites = 30 * time.Second
 
 // newDelayCounter returns a counter of the delayed messages that were stored during moves between brokers.
-// A count reads all entries, so the counter pauses once it finds none, and resumes with the next move.
+// A count reads all entries, so counting pauses once there are none and no move can have added any. It resumes
+// when the record of sources changes, as it does with every move.
 func newDelayCounter(p *Parts) *counter[map[core.Destination]int] {
 	var (
 		previous *sources.Record

@@ -127,7 +127,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	s.mu.Lock()
 	wasUp := s.history.Generation > 0
 	s.mu.Unlock()
-	// Only a required endpoint retries here. Startup does not wait for an optional one, whose plugin is restarted.
+	// Retry here only during startup, and only for a required endpoint. An optional one restarts its plugin instead.
 	retries := !wasUp && !s.o.Restart.Optional
 	retrying, stopRetrying := context.WithTimeout(ctx, s.o.ConnectTimeout)
 	defer stopRetrying()

@@ -62,7 +62,7 @@ func (s *Supervisor) continueStartup() bool {
 }
 
 // answersStartup reports whether startup is still waiting for the result of opening g, and if so stops
-// AwaitOpen from timing out. An error therefore either fails startup or is retried, and is never lost.
+// AwaitOpen from timing out. An error therefore either fails startup or is retried. The attempt must have ended.
 func (s *Supervisor) answersStartup(g process.Generation) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -121,7 +121,7 @@ func (e *Endpoint) follow(record *sources.Record) {
 	e.record.Store(record)
 }
 
-// noteSources saves the endpoint's current sources in e.own, and returns their broker.
+// noteSources saves the current sources, which e.missed compares with a move's result. It returns their broker.
 func (e *Endpoint) noteSources() queue.Broker {
 	b := e.Broker()
 	e.mu.Lock()
@@ -228,7 +228,7 @@ func (e *Endpoint) onReported(room int, exhausted bool) {
 type quota struct {
 	left       atomic.Int64
 	collecting atomic.Int64 // messages that the collector may have reserved, but not stored yet
-	wanted     atomic.Bool  // the quota was used since the latest report; an idle replica reserves no room
+	wanted     atomic.Bool  // room was requested since the latest report; an idle replica leaves it to the others
 	exhausted  atomic.Bool
 }
 

@@ -77,7 +77,7 @@ func (s headerStyle) attribute(header string) string {
 	name := ""
 	switch s {
 	case bare:
-		if header != "traceparent" && header != "tracestate" && header != "baggage" { // these are tracing headers, not attributes
+		if header != "traceparent" && header != "tracestate" && header != "baggage" { // these stay headers, because tracers look for them there
 			name = header
 		}
 	case prefixed:

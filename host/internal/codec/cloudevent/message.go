@@ -18,8 +18,8 @@ const headerContentType = "content-type"
 // ErrNotEvent is the error of [Decode] for a message that does not claim to be an event.
 var ErrNotEvent = errors.New("the message is not a CloudEvent: it has no specversion header or JSON field; correct its producer")
 
-// Decode reads the event in m. In binary mode, data is m's payload. Nothing else shares memory
-// with m. It is cheap for a message that is not an event.
+// Decode parses m as a CloudEvent. It is cheap if m is not an event. In binary mode, the returned data is
+// m.Payload itself. All other results are copies that share no memory with m.
 func Decode(m core.Message) (e Event, data []byte, err error) { return decode(m, false) }
 
 // DecodeVerbatim reads an event without converting its charset or Spring's JSON headers. Inbox marks

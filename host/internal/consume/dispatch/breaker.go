@@ -205,7 +205,8 @@ func canBeOvertaken(item *stream.Item) bool {
 	if stream.AckTimeout(c) > 0 || c.OrdersKeys {
 		return false
 	}
-	// On an ordered source, a message keeps its place if only a lost connection has raised its delivery count.
+	// A lost connection also raises a broker's delivery count. On an ordered source that counts, a message
+	// therefore keeps its place unless it is known to have been requeued.
 	return c.Order == core.OrderNone || c.Counts != core.CountNative || item.Requeued
 }
 

@@ -242,8 +242,8 @@ func (d *Dispatcher) withheld() bool {
 	return d.paused || d.breaker.state == CircuitOpen && !d.breaker.fetching
 }
 
-// rationed reports whether deliveries must wait for the rate limit, a probe or a move's quota. During
-// shutdown only the rate limit applies, because the remaining messages could be lost or repeated.
+// rationed reports whether deliveries must wait for the rate limit, a probe or a move's quota. The few that
+// start during shutdown wait for no probe or quota, because they could otherwise be lost or repeated.
 func (d *Dispatcher) rationed() bool {
 	if d.moving {
 		return d.running() && !d.quota.Available()

@@ -10,7 +10,7 @@ import (
 )
 
 // SetCutOff tells the consumer whether this replica has lost a journal that other replicas may still
-// reach. If every message needs the journal, the consumer then leaves the source to those replicas.
+// reach. If every message needs the journal, the consumer then leaves the source to them, once per outage.
 func (c *Consumer) SetCutOff(cutOff bool) {
 	if !c.o.NeedsJournal || c.o.DropsOverflow {
 		return

@@ -28,7 +28,7 @@ type Delivery struct {
 	Undecodable *core.Fault // the transport could not read the message
 	KeyErr      error       // the ordering key function failed
 	Snoozes     int
-	Returned    uint32 // the host's own count of redeliveries that the broker does not count; used for the backoff
+	Returned    uint32 // for the backoff: redeliveries that the broker does not count, as far as the host remembers
 	Value       any    // the decoded message, in a batch
 	Trace       *Trace // nil unless a tracer links attempts
 	MessageID   string // empty until ID is called

@@ -58,7 +58,7 @@ func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 // It forgets messages that are done.
 func (h *history) countReturn(d *Delivery, c *decision) {
 	switch {
-	case len(d.Identity) == 0, c.Outcome.Kind == core.OutcomeRetry: // minDelay has already counted an immediate retry
+	case len(d.Identity) == 0, c.Outcome.Kind == core.OutcomeRetry: // minDelay does any counting for an immediate retry
 	case !h.o.Policy.Backoff, c.Outcome.Kind != core.OutcomeRetryAfter, c.Source.Counts == core.CountNative:
 		h.returns.forget(d.Identity)
 	default:

@@ -247,7 +247,7 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return ending{s}.scheduleCopy()
 		case core.ActStop:
-			// Start nothing else: later messages must not overtake this one in its key or partition.
+			// The key's next message must not overtake this one, and a handover cannot commit past it.
 			if s.OwnsKey || s.caps.Unsettled == core.UnsettledOnRebalance {
 				s.e.halt()
 			}

@@ -63,7 +63,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // there is no outage to wait for, so the entry is due at once
+	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // the entry is due at once, to await any receipt that is in flight
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // cloned, because its buffer is reused

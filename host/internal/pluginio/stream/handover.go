@@ -70,8 +70,9 @@ func (c *conn) onHandover(m *transportpb.Handover) {
 	c.sink.Wake()
 }
 
-// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. Messages older than the
-// newest started one still run, so that cumulative acks leave no gap and the next owner repeats nothing.
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. For a limited time,
+// messages older than the newest started one still run. Otherwise they would leave a gap in the cumulative
+// acks, and the next owner would repeat the finished messages after it.
 func (s *Source) HandOverAll() {
 	c := s.conn
 	if c == nil {

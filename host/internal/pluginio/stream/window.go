@@ -21,8 +21,8 @@ type window struct {
 	first, last  *Item
 }
 
-// Resize grants credit for concurrency+extra messages, up to the stream's limit. It ignores a slight
-// reduction, which would interrupt the plugin's read.
+// Resize grants credit for concurrency+extra messages, up to the stream's limit. Unless extra is 0, it ignores
+// a slight reduction, which would interrupt the plugin's read.
 func (s *Source) Resize(concurrency, extra int) {
 	if s.conn == nil {
 		return

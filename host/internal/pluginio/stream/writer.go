@@ -100,7 +100,7 @@ func (c *conn) barrier(passed func()) {
 	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
 }
 
-// write sends the queued requests when woken. Requests that arrive meanwhile share the next frame.
+// write sends the queued requests when woken. Batches form while c.linger delays the wake-up or a send blocks.
 func (c *conn) write() {
 	var q requests
 	for {

@@ -25,7 +25,7 @@ type Store interface {
 	Park(r *Record, reason string, done func(error))
 	// Remove deletes a saved record.
 	Remove(r *Record, done func(error))
-	// Release ends the claim on a saved record, so that it is published again.
+	// Release gives back a saved record whose published copy was lost, so that the store can send it again.
 	Release(r *Record)
 	// Rewound reports a seek. Messages that are read again after it do not count as redeliveries.
 	Rewound()

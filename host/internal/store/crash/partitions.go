@@ -14,8 +14,8 @@ import (
 // partitionIdle is how long a partition must deliver nothing to count as newly assigned.
 const partitionIdle = time.Minute
 
-// partitions detects the partitions that a rebalance assigns. If a host crashes, its plugin leaves the
-// consumer group at once, so its partitions can arrive here before the crash is noticed.
+// partitions detects the partitions that a rebalance assigns. A plugin that outlives its crashed host leaves
+// the consumer group at once, so its partitions can arrive here before the crash is noticed.
 type partitions struct {
 	mu    sync.Mutex
 	known map[string]*partition

@@ -89,7 +89,7 @@ func (w *Watch) mayPrecedeAlert(d Delivery) bool {
 	return d.Unsettled == core.UnsettledOnDisconnect && d.Redelivered
 }
 
-// AnyMarked reports whether any message has a mark. If not, callers need not compute an ID for Marked.
+// AnyMarked reports whether Marked is worth calling. If not, callers need not compute a message ID.
 func (w *Watch) AnyMarked() bool {
 	if w.g.replicas != nil {
 		return hasMessages(w.g.replicas.View().Crashes)

@@ -67,7 +67,7 @@ func (q *Queue) SetOwnedUntil(until time.Time) {
 func (q *Queue) owned() bool { return time.Now().Before(q.ownedUntil) }
 
 // skip implements batch.Options.Skip. Shutdown drops a write instead of waiting for ownership to be
-// confirmed. It then drops all later writes too, so that no key's entries have a gap.
+// confirmed. It then drops the queue's later checked writes too, so that no key's entries have a gap.
 func (f *Feeder) skip(w write) bool {
 	if !w.check.active() {
 		return false
@@ -101,7 +101,7 @@ func (f *Feeder) commitContext(ctx context.Context, writes []write) (context.Con
 		if c := writes[i].check; c.active() {
 			c.cancelCommit = cancel
 			deadline = clock.Earliest(deadline, c.queue.ownedUntil)
-			if c.withdrawn || !c.queue.owned() { // ownership was lost after the writer took the write
+			if c.withdrawn || !c.queue.owned() { // the write was withdrawn, or ownership lost, after the writer took it
 				cancel(batch.ErrWithdrawn)
 			}
 		}

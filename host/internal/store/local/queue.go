@@ -117,8 +117,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// Retries is like Stats, for reports. Its Waiting leaves out delayed messages, and its NextDue is never
-// before the end of a move between brokers.
+// Retries is like Stats, for reports. Its Waiting leaves out delayed messages. Its NextDue is zero during a
+// move between brokers, and afterwards no earlier than the end of that move.
 func (q *Queue) Retries() localretry.Stats {
 	if q == nil {
 		return localretry.Stats{}

@@ -53,7 +53,8 @@ func (s *lookups) blocked(l *Lookup, key string) bool {
 	return l.keys[key] || s.added != nil && s.added[maphash.String(s.seed, key)%addBuckets] > l.round
 }
 
-// Ask adds a new message's ordering key to the next lookup. It returns nil unless the journal is shared.
+// Ask adds a new message's ordering key to the next lookup, which runs after the queued writes are committed.
+// It returns nil unless the journal is shared.
 func (q *Queue) Ask(key string) *Lookup {
 	if q == nil || q.f.shared == nil {
 		return nil

@@ -69,7 +69,7 @@ func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+
 // room returns how many of the destination's waiting entries may be claimed now. All destinations share half
 // of the subscription's limits, so that a slow link leaves room for other retries.
 //
-// The argument budgeted is the subscription's share of the memory budget, which excludes the waiting bytes.
+// The argument budgeted is the subscription's share of the memory budget. Waiting bytes do not count against it.
 func (g *waitGroup) room(groups int, budgeted, waiting int64) usage {
 	parts := 2 * groups
 	bytes := min(max(budgeted/int64(parts), 1)+waiting, int64(maxBytes/parts))

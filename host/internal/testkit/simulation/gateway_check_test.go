@@ -137,7 +137,8 @@ func (g *gateway) goOffline() {
 	}
 }
 
-// goOnline ends an outage, and checks that the host accessed the journal only for probes during it.
+// goOnline ends a simulated network outage. It fails the test if the host read or rewrote journal entries
+// more often during the outage than its periodic publish attempts (probes) require.
 func (g *gateway) goOnline() {
 	if g.offline == nil {
 		return
