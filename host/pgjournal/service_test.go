@@ -154,7 +154,8 @@ func TestExplainDescribesTheSharedJournalAndTheInbox(t *testing.T) {
 	tables, err := n.Explain(t.Context())
 	succeed(t, err)
 	text := tables[0].Summary()
-	if !strings.Contains(text, "they run on any replica") || !strings.Contains(text, "commit the inbox transaction, ack") {
+	retries := tables[0].Profiles[0].Overview.Retries
+	if !strings.Contains(retries, "they run on any replica") || !strings.Contains(text, "commit the inbox transaction, ack") {
 		t.Errorf("got:\n%s", text)
 	}
 }
