@@ -193,9 +193,14 @@ func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 	r := startReplicas(t, settings.TypeFailover, "", host.KeepOrder())
 	second := r.subscribe("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"})
 	r.Eventually("handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
-	// Wait for a message. If a consumer leaves while it is being made active, Pulsar 4.0 stops delivering.
-	if _, err := second.receive(waittest.Timeout); err != nil {
-		t.Fatal(err)
+	// If a consumer leaves while it is being made active, Pulsar 4.0 stops delivering. The first messages can
+	// arrive before the broker has finished that, so receive the whole partition.
+	for received := 0; received < orderedMessages/2; {
+		deliveries, err := second.receive(waittest.Timeout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		received += len(deliveries)
 	}
 	if err := second.close(); err != nil {
 		t.Fatal(err)
