@@ -98,8 +98,8 @@ func (m *membership) applyPauses(current *shared.View, first bool) {
 	}
 }
 
-// applyContact tells the subscriptions whether this replica is cut off from the journal. If no other replica
-// had a subscription at the last successful heartbeat, that subscription is told only after aloneFor.
+// applyContact notifies each subscription whether this replica is cut off from the journal. If no other replica
+// had the subscription at the last successful heartbeat, it counts as cut off only after the duration aloneFor.
 func (m *membership) applyContact(current *shared.View) {
 	m.contact.update(&m.previous, current)
 	for _, s := range m.subscriptions {
