@@ -60,6 +60,19 @@ func (a *App) Main() int {
 	return exitStatus(err)
 }
 
+// Commands returns the path of every command that the help lists, such as "longshore retries cancel".
+func Commands() []string { return commandPaths(new(App).root()) }
+
+func commandPaths(cmd *cobra.Command) []string {
+	paths := []string{cmd.CommandPath()}
+	for _, c := range cmd.Commands() {
+		if !c.Hidden {
+			paths = append(paths, commandPaths(c)...)
+		}
+	}
+	return paths
+}
+
 func (a *App) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "longshore",

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
-	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -34,19 +32,16 @@ func call(t *testing.T, args ...string) (status int, out, errs string) {
 	return a.Main(), o.String(), e.String()
 }
 
-func TestHelp(t *testing.T) {
-	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "scheduled", "scheduled cancel", "journal", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version", "pause"} {
-		name := strings.ReplaceAll(strings.TrimSpace("longshore "+command), " ", "-")
-		t.Run(name, func(t *testing.T) {
-			status, out, errs := call(t, append(strings.Fields(command), "--help")...)
-			if status != ExitOK || errs != "" {
-				t.Errorf("got status %d, standard error %q", status, errs)
-			}
-			golden.Compare(t, filepath.Join("testdata/help", name+".golden"), []byte(out))
-			if strings.Contains(out, "\x1b") {
-				t.Error("got colour codes although the output is not a terminal")
-			}
-		})
+// make fresh compares the text with the manual.
+func TestEveryCommandPrintsPlainHelp(t *testing.T) {
+	for _, command := range Commands() {
+		status, out, errs := call(t, append(strings.Fields(command)[1:], "--help")...)
+		if status != ExitOK || errs != "" {
+			t.Errorf("%s: got status %d, standard error %q", command, status, errs)
+		}
+		if !strings.Contains(out, "Usage:\n  "+command) || strings.Contains(out, "\x1b") {
+			t.Errorf("%s: got %q, want its usage without colour codes", command, out)
+		}
 	}
 }
 

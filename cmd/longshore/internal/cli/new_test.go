@@ -14,17 +14,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-func TestNewHelp(t *testing.T) {
-	for _, args := range [][]string{{"new"}, {"new", "transport"}} {
-		name := strings.Join(append([]string{"longshore"}, args...), "-")
-		status, out, errs := call(t, append(args, "--help")...)
-		if status != ExitOK || errs != "" {
-			t.Errorf("%s: got status %d, standard error %q", name, status, errs)
-		}
-		golden.Compare(t, filepath.Join("testdata/help", name+".golden"), []byte(out))
-	}
-}
-
 // "new transport" prints different next steps for a release, a checkout and a development build.
 func TestNextSteps(t *testing.T) {
 	var all strings.Builder

@@ -19,7 +19,7 @@ const DefaultExecTimeout = 30 * time.Second
 // Handler handles the messages of a subscription, or those of one type. It is empty if they are
 // only forwarded.
 type Handler struct {
-	Exec *Exec `json:"exec" doc:"Pass messages to a command, started for each message or persistent."`
+	Exec *Exec `json:"exec" doc:"Pass messages to a command, started for each message or persistent. A string or list in its place is the command."`
 	HTTP *HTTP `json:"http" doc:"POST each message to a URL."`
 }
 

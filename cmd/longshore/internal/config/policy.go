@@ -6,16 +6,16 @@ package config
 // back to the endpoint's defaults, then to the top-level defaults.
 type Policy struct {
 	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
-	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. The message is then dead-lettered, or discarded without dead_letter." min:"1"`
-	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed." min:"1ms"`
-	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently."`
-	Backoff     *Backoff    `json:"backoff" doc:"Delay between attempts."`
-	Floor       *Duration   `json:"floor" doc:"Upper bound of the growing delay before native requeues that have no attempt limit. 0s disables it." min:"0s"`
+	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. The message is then dead-lettered, or discarded without dead_letter. Default: no limit." min:"1"`
+	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed. Default: no limit." min:"1ms"`
+	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently. Without it, they are discarded."`
+	Backoff     *Backoff    `json:"backoff" doc:"Delay between attempts. Without it, a failed message is retried at once."`
+	Floor       *Duration   `json:"floor" doc:"Upper bound of the growing delay before native requeues that have no attempt limit. 0s disables it. Default: 1s." min:"0s"`
 	Snooze      *Snooze     `json:"snooze" doc:"Retry later without counting an attempt when the outcome is snooze, as for exit status 69."`
 
 	Workers         int32            `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
 	ByKey           string           `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
-	ByTopic         *bool            `json:"by_topic" doc:"Use the topic on which a message arrived as its ordering key, in place of by_key."`
+	ByTopic         *bool            `json:"by_topic" doc:"Use the topic on which a message arrived as its ordering key, in place of by_key. Default: false."`
 	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key or by_topic, and implies retry: local."`
 	Window          *Window          `json:"window" doc:"Limit on in-flight messages."`
 	RateLimit       *RateLimit       `json:"rate_limit" doc:"Limit on handler calls per second, for this subscription in one process."`
@@ -48,8 +48,8 @@ const (
 // Backoff configures the delay between attempts.
 type Backoff struct {
 	Kind   string     `json:"kind" doc:"How delays grow: constant repeats first, linear adds first, exponential doubles, delays follows the list. Default: delays if that field is set, otherwise exponential." enum:"constant,linear,exponential,delays"`
-	First  Duration   `json:"first" doc:"Delay before the second attempt." min:"1ms"`
-	Max    Duration   `json:"max" doc:"Maximum delay for linear and exponential backoff." min:"1ms"`
+	First  Duration   `json:"first" doc:"Delay before the second attempt. Required unless kind is delays." min:"1ms"`
+	Max    Duration   `json:"max" doc:"Maximum delay. Required for linear and exponential backoff." min:"1ms"`
 	Delays []Duration `json:"delays" doc:"Retry delays in order. The last one repeats." min:"0s"`
 	Jitter *float64   `json:"jitter" doc:"Largest fraction randomly subtracted from each delay. Default: 1 (full jitter)." min:"0" max:"1"`
 }
@@ -73,8 +73,8 @@ type KeepOrder struct {
 
 // Window limits a subscription's in-flight messages.
 type Window struct {
-	Messages int32 `json:"messages" doc:"Maximum number of in-flight messages." min:"1" without:"the default"`
-	Bytes    int64 `json:"bytes" format:"size" doc:"Maximum in-flight bytes of payloads and headers, exceeded by at most one message." min:"1" without:"8 MiB"`
+	Messages int32 `json:"messages" doc:"Maximum number of in-flight messages. By default, it follows the number of workers and the handler's speed." min:"1" without:"the default"`
+	Bytes    int64 `json:"bytes" format:"size" doc:"Maximum in-flight bytes of payloads and headers, exceeded by at most one message. Default: 8MiB, or less with a memory budget." min:"1" without:"8 MiB"`
 }
 
 // RateLimit limits handler calls per second.
