@@ -75,7 +75,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, program)
 		var snippets []string
-		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry"} {
+		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry", "deployment"} {
 			snippets = append(snippets, codeBlocks(t, filetest.Text(t, "../../docs/reference/"+name+".md"), "go")...)
 		}
 		// Skip the snippet that needs GORM. examples/database-sql tests it.
