@@ -6,8 +6,8 @@
 //		service.Service{Name: "orders", Journal: "orders.db", Register: register}.Main()
 //	}
 //
-// It opens the journal, and applies [host.WithServiceDefaults]: ten attempts with backoff, local
-// retries, stored dead letters and a shutdown timeout. It fits the container's memory limit; see
+// It opens the journal, and applies [host.WithServiceDefaults]: ten attempts with backoff, local retries on most
+// transports, stored dead letters and a shutdown timeout. It fits the container's memory limit; see
 // [host.WithMemoryBudget]. It serves health checks, metrics and the web console if given an address,
 // exports telemetry as the standard OTEL_* variables say, and shuts down on a signal.
 //
