@@ -4,6 +4,8 @@ package docs_test
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,6 +49,32 @@ var _ = core.Duration(time.Second)
 func init() { pages[%q] = %s }
 `
 
+// transportPage returns a transport's page, with local servers and password files in its examples.
+// The name nats-login selects the NATS page, with the login settings in its first examples.
+func transportPage(t *testing.T, name string) string {
+	t.Helper()
+	name, withLogin := strings.CutSuffix(name, "-login")
+	text := filetest.Text(t, "../../docs/reference/transports/"+name+".md")
+	if withLogin {
+		goLogin := strings.TrimSpace(codeBlocks(t, text, "go")[1])
+		yamlLogin := strings.ReplaceAll(codeBlocks(t, text, "yaml")[1], "\n  ", "\n      ")
+		text = replaceFirst(t, text, `settings\.Settings\{[^}]*\}`, goLogin)
+		text = replaceFirst(t, text, `settings: \{.*\}\n`, yamlLogin)
+	}
+	text = regexp.MustCompile(`\w+\.example\.com`).ReplaceAllString(text, "127.0.0.1")
+	return regexp.MustCompile(`/run/secrets/\w+`).ReplaceAllString(text, "password")
+}
+
+// replaceFirst replaces the first match of pattern, which must have one.
+func replaceFirst(t *testing.T, text, pattern, replacement string) string {
+	t.Helper()
+	match := regexp.MustCompile(pattern).FindString(text)
+	if match == "" {
+		t.Fatalf("the page has no match for %s", pattern)
+	}
+	return strings.Replace(text, match, replacement, 1)
+}
+
 func TestTransportExamplesPassDoctor(t *testing.T) {
 	t.Parallel()
 	pages := []struct {
@@ -58,6 +86,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 		{name: "kafka"},
 		{name: "kafka-logins", goOnly: true},
 		{name: "nats"},
+		{name: "nats-login"},
 		{name: "rabbitmq"},
 		{name: "sqs"},
 		{name: "pulsar"},
@@ -69,10 +98,10 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	dir := newModule(t, transportProgram)
 	programs := []string{"./cmd/longshore"}
 	for i, p := range pages {
-		text := filetest.Text(t, "../../docs/reference/transports/"+p.name+".md")
+		text := transportPage(t, p.name)
 		register := fmt.Sprint("register", i)
-		local := strings.NewReplacer("register", register, "kafka.example.com", "127.0.0.1", "/run/secrets/kafka", "password")
-		writeFile(t, dir, p.name+".go", fmt.Sprintf(transportFile, local.Replace(codeBlocks(t, text, "go")[0]), p.name, register))
+		source := strings.ReplaceAll(codeBlocks(t, text, "go")[0], "register", register)
+		writeFile(t, dir, p.name+".go", fmt.Sprintf(transportFile, source, p.name, register))
 		if p.goOnly {
 			continue
 		}
@@ -80,7 +109,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 		command, _, _ := strings.Cut(codeBlocks(t, text, "sh")[0], "\n")
 		programs = append(programs, strings.TrimPrefix(command, "go mod edit -tool "))
 	}
-	if err := programtest.BuildInto(dir, programs...); err != nil {
+	if err := programtest.BuildInto(dir, slices.Compact(programs)...); err != nil {
 		t.Fatal(err)
 	}
 	writeFile(t, dir, "password", "secret")
