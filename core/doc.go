@@ -19,7 +19,8 @@
 //     executes it with a [Cursor].
 //
 // [Explain] describes the same plans in words, [Fate] computes what a crash after each step can
-// lose or duplicate, and [Risks] lists the settings that can lose messages.
+// lose or duplicate, and [Risks] lists the settings that can lose messages. The host chooses no
+// fallback outside a plan, so its behavior cannot drift from these descriptions.
 //
 // Package host makes all of these calls. Services and transports need not call any of them.
 //

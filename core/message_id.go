@@ -40,6 +40,7 @@ var perDeliveryHeaders = []string{
 //
 // It is the value of [IDHeader] if that is one line of at most 128 bytes. Otherwise it is a
 // hash of the payload and the application's headers, so identical messages share an ID.
+// Unlike a generated ID, a hash leaves the bytes on the wire unchanged.
 // Headers that describe a delivery, such as mqtt-redelivered, are not hashed. The hash changes
 // if a copy or dead letter goes to a destination that cannot carry the headers as they are.
 func (m Message) ID() string {

@@ -106,6 +106,8 @@ func decode[T any](ctx context.Context, cs *codecs, defaultType string, m *core.
 	}
 	switch f {
 	case formatDefault, formatJSON:
+		// Faster decoders accept different input. For example, goccy/go-json and segmentio/encoding
+		// accept numbers that encoding/json rejects.
 		if err := charset.Unmarshal(m.Payload, contentType, into, json.Unmarshal); err != nil {
 			return fmt.Errorf("decode JSON payload of %d bytes: %w", len(m.Payload), err)
 		}

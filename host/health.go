@@ -16,6 +16,9 @@ type Health struct {
 	// every subscription is open or has reached its end. A subscription paused by
 	// the application or a circuit breaker counts as open. Ready is false while the
 	// journal fails.
+	//
+	// A pause or a failing handler leaves Ready true, because removing the replica
+	// from a load balancer would fix neither.
 	Ready bool `json:"ready"`
 	// Since is when State last changed.
 	Since time.Time `json:"since"`

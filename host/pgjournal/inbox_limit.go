@@ -20,6 +20,8 @@ func (p *inboxPool) giveWay() { p.setLimit(min(p.currentLimit(), p.fairShare(0))
 // limitInbox lowers the inbox's connection limit to fairShare once the server runs out of connections, until
 // fairShare covers the whole pool again. Each replica counts the free connections itself, because a replica
 // that cannot connect has no way to notify the others.
+//
+// There is no limit before that, because a fixed share would slow down services that have enough connections.
 func (d *database) limitInbox(ctx context.Context) {
 	p := d.inbox
 	if p.open() == 0 && !p.isLimited() {

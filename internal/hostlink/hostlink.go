@@ -15,6 +15,7 @@ import (
 )
 
 // Of returns the internal methods of h, which is a *host.Host.
+// All tools go through it, so that package host exports only one name for them.
 func Of(h interface{ Internal() any }) Host { return h.Internal().(Host) }
 
 // Host has the methods that a host offers only to this module.

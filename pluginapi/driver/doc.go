@@ -24,6 +24,7 @@
 //
 //   - A plain error means that the connection is broken. The session is closed, Dial is
 //     called until it succeeds, and Read starts again for each subscription.
+//     That is the safe response to an error that the transport has not classified.
 //   - A [*pluginapi.Fault] means that one operation failed and had no effect. With the code
 //     FaultTimeout, its effect is unknown instead. If a fault comes from Read and is Transient
 //     or FaultDenied, only that Read starts again. Any other fault from Read ends the

@@ -19,6 +19,9 @@ import (
 // because a receipt can arrive after the wait has ended.
 //
 // The publishes wait out an outage of their endpoint or destination, which is no fault of the message.
+//
+// They normally need no journal, because the ack follows their receipts and a redelivery runs the handler
+// again. No bundled transport can publish and ack atomically, so a partial failure causes duplicates.
 type sends struct {
 	s     *Settlement
 	token uint64 // identifies the settlement's wait

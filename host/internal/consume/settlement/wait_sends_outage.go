@@ -23,6 +23,9 @@ const (
 
 // outageWatch finds the deliveries whose publishes have waited for too long, and moves them to the journal or
 // back to their queue, in order of arrival. The subscription's lock guards it.
+//
+// That includes deliveries with a publish in flight. Left unacked, they would block their keys and fill the
+// source's window.
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm

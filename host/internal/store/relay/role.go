@@ -24,6 +24,7 @@ const abortTimeout = 8 * time.Second
 // A publish without a receipt can still arrive, after the newer messages of the next relay. Such
 // publishes are therefore aborted before the replica resigns, and as soon as its lease runs out.
 // The other replicas wait two seconds longer than the lease.
+// Waiting for the receipts instead would delay a takeover for as long as a network partition lasts.
 type role struct {
 	Endpoint
 	r *Relay

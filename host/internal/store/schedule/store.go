@@ -5,6 +5,8 @@
 // They are stored apart from the journal's copies. When one is due and its endpoint can publish, a claim
 // turns it into a copy, in one transaction. From then on it has no name and is published like any
 // copy. A cancel therefore either finds the message, which is then never sent, or finds nothing.
+// A failed publish does not restore the name, because a cancel may already have reported that it
+// was too late.
 package schedule
 
 import (

@@ -50,7 +50,8 @@ func (e *WriteError) Error() string {
 // Unwrap returns the cause.
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// SyncError reports a failed sync to disk. It stops the writer.
+// SyncError reports a failed sync to disk. It stops the writer, because the kernel may have
+// dropped the unwritten pages.
 type SyncError struct {
 	Path    string
 	Unknown bool // the record was written, but might not be on disk

@@ -22,6 +22,7 @@ import (
 // matching queues are more than half full and at least one subscriber is reading.
 // Slower subscribers cause at most a short delay. If a subscriber's queue is full, the
 // message is dropped for that subscriber only, and counted.
+// Without pacing, even the fastest subscriber would miss most of a burst.
 //
 // If the endpoint dials, messages wait up to Config.PeerWait for the first
 // subscription.
