@@ -12,6 +12,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,8 +51,7 @@ func newService(t *testing.T, o serviceOptions) *service {
 	if o.broker == nil {
 		o.broker = broker.Broker(t)
 	}
-	// Including the address of t keeps topic names unique when a test is repeated.
-	base := fmt.Sprintf("%s-%p", strings.NewReplacer("/", "-", ",", "").Replace(t.Name()), t)
+	base := topicPrefix(t)
 	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, base)}
 	set := settings.Settings{URL: settings.URL(cmp.Or(o.url, o.broker.URL()))}
 	if o.set != nil {
@@ -67,6 +67,19 @@ func newService(t *testing.T, o serviceOptions) *service {
 	t.Cleanup(raw.Close)
 	s.raw = raw
 	return s
+}
+
+// topicPrefixes maps each running test to the prefix of its topic names.
+var topicPrefixes sync.Map
+
+// topicPrefix returns the same prefix for all services of a test, and a new one when the test is repeated.
+func topicPrefix(t *testing.T) string {
+	name := strings.NewReplacer("/", "-", ",", "").Replace(t.Name())
+	prefix, known := topicPrefixes.LoadOrStore(t, name+"-"+rand.Text()[:12])
+	if !known {
+		t.Cleanup(func() { topicPrefixes.Delete(t) })
+	}
+	return prefix.(string)
 }
 
 // topic returns the full name of one of the test's topics.
