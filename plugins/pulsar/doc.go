@@ -107,6 +107,10 @@
 // the acked ones. If not, it subscribes again, which costs the broker's failover delay of one second.
 // That can also happen at the start of a ledger, after compaction, or at a chunked message.
 //
+// Pulsar 4.0 can make a replica active, and then send it nothing until the next publish. If a durable
+// subscription's partition has unacked messages and stays silent after a failover, the replica
+// therefore subscribes again after five to ten seconds.
+//
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.
 //

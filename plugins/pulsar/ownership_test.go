@@ -50,10 +50,10 @@ type replicas struct {
 	last map[string]int // the number of the last handled message, by key
 }
 
-func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas {
+func startReplicas(t *testing.T, kind string, o serviceOptions, rules ...host.Rule) *replicas {
 	r := &replicas{kind: kind, rules: rules, gate: make(chan struct{}), last: map[string]int{}}
 	r.open = sync.OnceFunc(func() { close(r.gate) })
-	r.service = r.add(t, "a", url, r.gate)
+	r.service = r.add(t, "a", o, r.gate)
 	t.Cleanup(r.open)
 	r.b.CreatePartitioned(r.topic("t"), 2)
 	r.b.CreateSubscription(r.topic("t"), sub)
@@ -71,12 +71,13 @@ func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas
 }
 
 // add creates a replica without starting it. The replica has MaxAttempts(1), so any failure is dead-lettered.
-func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *service {
+func (r *replicas) add(t *testing.T, name string, o serviceOptions, gate <-chan struct{}) *service {
 	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newService(t, serviceOptions{url: url, host: []host.Option{host.WithJournal(j)}})
+	o.host = append(o.host, host.WithJournal(j))
+	s := newService(t, o)
 	s.CloseAtExit(j)
 	rules := append([]host.Rule{host.Workers(orderedKeys), host.ByKey(), host.LocalRetries(), host.MaxAttempts(1)}, r.rules...)
 	host.Handle(s.subscription("t", settings.SubscribeOptions{Type: r.kind, ConsumerName: name}), func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -111,7 +112,7 @@ func (r *replicas) wait(ctx context.Context) error {
 
 // join starts a second replica, whose handlers do not block.
 func (r *replicas) join() *service {
-	s := r.add(r.t, "b", "", nil)
+	s := r.add(r.t, "b", serviceOptions{}, nil)
 	s.Start()
 	return s
 }
@@ -147,7 +148,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 	for name, rules := range map[string][]host.Rule{"KeepOrder": {host.KeepOrder()}, "ByKey alone": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := startReplicas(t, settings.TypeFailover, "", rules...)
+			r := startReplicas(t, settings.TypeFailover, serviceOptions{}, rules...)
 			second := r.join()
 			r.awaitEmpty(1) // Pulsar assigns partition 1 to the second consumer in name order
 			r.mu.Lock()
@@ -170,7 +171,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 
 func TestFailoverCancelsHandlersAfterAnUnloadWithoutKeepOrder(t *testing.T) {
 	t.Parallel()
-	r := startReplicas(t, settings.TypeFailover, "")
+	r := startReplicas(t, settings.TypeFailover, serviceOptions{})
 	r.b.Unload(r.topic("t"))
 	r.Eventually("all handlers are cancelled", func() bool { return r.cancelled.Load() >= orderedKeys })
 	r.open()
@@ -180,7 +181,7 @@ func TestFailoverCancelsHandlersAfterAnUnloadWithoutKeepOrder(t *testing.T) {
 
 func TestKeySharedMovesKeysOnlyOnceTheyAreFinished(t *testing.T) {
 	t.Parallel()
-	r := startReplicas(t, settings.TypeKeyShared, "", host.KeepOrder())
+	r := startReplicas(t, settings.TypeKeyShared, serviceOptions{}, host.KeepOrder())
 	r.finish(r.service, r.join())
 	if n := r.cancelled.Load() - r.lapsed.Load(); n > 0 {
 		t.Errorf("%d handlers were cancelled", n)
@@ -190,17 +191,13 @@ func TestKeySharedMovesKeysOnlyOnceTheyAreFinished(t *testing.T) {
 // The second replica takes a partition and leaves without finishing it.
 func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 	t.Parallel()
-	r := startReplicas(t, settings.TypeFailover, "", host.KeepOrder())
+	// Pulsar 4.0 sends no notice if a consumer leaves during its own activation. Only the admin API reveals that.
+	withAdmin := func(set *settings.Settings) { set.AdminURL = settings.URL(broker.Broker(t).WebURL()) }
+	r := startReplicas(t, settings.TypeFailover, serviceOptions{set: withAdmin}, host.KeepOrder())
 	second := r.subscribe("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"})
 	r.Eventually("handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
-	// If a consumer leaves while it is being made active, Pulsar 4.0 stops delivering. The first messages can
-	// arrive before the broker has finished that, so receive the whole partition.
-	for received := 0; received < orderedMessages/2; {
-		deliveries, err := second.receive(waittest.Timeout)
-		if err != nil {
-			t.Fatal(err)
-		}
-		received += len(deliveries)
+	if _, err := second.receive(waittest.Timeout); err != nil {
+		t.Fatal(err)
 	}
 	if err := second.close(); err != nil {
 		t.Fatal(err)
@@ -211,7 +208,7 @@ func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 func TestScaleInKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
 	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
-		r := startReplicas(t, o.Type, "", host.KeepOrder())
+		r := startReplicas(t, o.Type, serviceOptions{}, host.KeepOrder())
 		second := r.join()
 		r.Cancel()
 		r.open()
@@ -320,7 +317,7 @@ func failOverDuringPublishes(t *testing.T) {
 func TestUnloadKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
 	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
-		r := startReplicas(t, o.Type, "", host.KeepOrder())
+		r := startReplicas(t, o.Type, serviceOptions{}, host.KeepOrder())
 		second := r.join()
 		r.b.Unload(r.topic("t"))
 		r.Eventually("all handlers are cancelled", func() bool { return r.cancelled.Load() >= orderedKeys })
@@ -335,7 +332,7 @@ func TestSilentReplicaStopsHandlingKeysThatMayHaveMoved(t *testing.T) {
 	t.Parallel()
 	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
 		p := proxy.Start(t, broker.Broker(t).Address())
-		r := startReplicas(t, o.Type, p.URL(), host.KeepOrder())
+		r := startReplicas(t, o.Type, serviceOptions{url: p.URL()}, host.KeepOrder())
 		p.Stall(proxy.ToServer, proxy.ToClient)
 		r.b.Unload(r.topic("t"))
 		second := r.join()
@@ -410,6 +407,32 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 	}
 	s.Cancel()
 	s.ExpectCleanExit()
+}
+
+// The proxy drops the only message, so the consumer is made active and then receives nothing.
+func TestFailoverConsumerThatIsActiveButReceivesNothingIsReplaced(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		rules       []host.Rule
+		wantAttempt int
+	}{
+		"default":   {},
+		"KeepOrder": {rules: []host.Rule{host.ByKey(), host.KeepOrder(), host.LocalRetries()}, wantAttempt: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := proxy.Start(t, broker.Broker(t).Address())
+			p.Drop(proxy.ToClient, proxy.Message, 1)
+			s := newService(t, serviceOptions{url: p.URL()})
+			s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil), tt.rules...)
+			s.b.CreateSubscription(s.topic("t"), sub)
+			s.put("t", texts("stuck")...)
+			s.Start()
+			s.awaitLog("Pulsar consumer is being recreated", "does not deliver the backlog")
+			s.expectRuns(tt.wantAttempt, "stuck")
+			s.stop(0)
+		})
+	}
 }
 
 func TestFailoverConsumerThatOnlyTheAdminAPICallsActiveIsReplaced(t *testing.T) {

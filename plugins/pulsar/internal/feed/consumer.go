@@ -49,9 +49,10 @@ type consumer struct {
 	prefetch  prefetch
 	passing   sync.Mutex // held while a message moves from the library's queue to the intake.Lane
 	arrivals  arrivals
-	asking    atomic.Bool // true during lastMessageID, when the library calls the reconnecting method without a disconnect
+	asking    atomic.Int32 // the number of running lastMessageID calls; each calls the reconnecting method without a disconnect
 
 	activation activation
+	silence    silence
 	overlooked bool // whether the last replaceIfOverlooked call found this consumer active but idle
 
 	tally        tally
@@ -117,8 +118,8 @@ func (c *consumer) lastMessageID() lib.MessageID {
 	ctx, cancel := context.WithTimeout(c.ctx, statsInterval)
 	defer cancel()
 	last, err := client.Call(ctx, func() ([]lib.TopicMessageID, error) {
-		c.asking.Store(true)
-		defer c.asking.Store(false)
+		c.asking.Add(1)
+		defer c.asking.Add(-1)
 		return c.GetLastMessageIDs()
 	})
 	if err != nil || len(last) != 1 {
@@ -152,7 +153,7 @@ func (c *consumer) onDisconnect(byBroker bool) {
 // success. Only temporary subscriptions use the library's reconnect, as a new consumer would lose their position.
 func (c *consumer) reconnecting() libbackoff.Policy {
 	if !c.partition.feed.config.Options.Temporary {
-		if !c.asking.Load() {
+		if c.asking.Load() == 0 {
 			c.onDisconnect(false) // a fallback, in case a different library version does not log the disconnect
 		}
 		return client.Backoff()
@@ -188,6 +189,9 @@ func (c *consumer) signalReconnect() {
 func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 	f := c.partition.feed
 	c.arrivals.add(m.Message)
+	if f.config.Intake.Failover {
+		c.silence.receive()
+	}
 	if c.partition.awaitsActivation() && !c.admit(m.ID()) {
 		return
 	}

@@ -22,7 +22,7 @@ import (
 // long enough to outlast a busy machine's pauses.
 const OwnershipTime = 9 * time.Second
 
-// activationCheck is how often a standby consumer checks whether it is still dropping messages. The interval
+// activationCheck is how often a consumer checks for a failover that the broker has not completed. The interval
 // is well above the broker's default failover delay of one second.
 const activationCheck = 5 * time.Second
 
@@ -30,6 +30,7 @@ var (
 	errUnannounced = errors.New("the broker delivers messages, but has not completed the failover")
 	errGap         = errors.New("the broker may have skipped older messages in a failover")
 	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
+	errSilent      = errors.New("the broker has made this consumer active, but does not deliver the backlog")
 )
 
 // onFailover is called when the broker has chosen a partition's active consumer. Whichever consumer it chose,
@@ -39,6 +40,7 @@ func (c *consumer) onFailover(active bool) {
 		c.partition.unannounced.Store(false)
 		c.startOver(func() {
 			c.activation.notify(active)
+			c.silence.notify(active)
 			c.partition.lane.Reassign()
 		})
 	}
@@ -104,6 +106,30 @@ func (c *consumer) watchActivation() {
 		}
 		wasDropping = dropping
 	}
+}
+
+// watchSilence replaces an active consumer that does not receive the backlog; see [silence]. The broker
+// cancels its waiting read when the consumer leaves. A nack would do that too, but the broker would then not
+// wait for a read in flight, and two concurrent reads can reorder messages.
+func (c *consumer) watchSilence() {
+	p := c.partition
+	if last := c.silence.await(c.ctx, p.silentBacklog, c.backlogEnd); last != nil {
+		p.silentBacklog = last
+		c.cancel(errSilent)
+	}
+}
+
+// backlogEnd returns the partition's last message, or nil if the subscription has acked everything. known is
+// false if the broker has not answered.
+func (c *consumer) backlogEnd() (last lib.MessageID, known bool) {
+	acked := c.partition.client.MarkDeletePosition(func() lib.MessageID {
+		last = c.lastMessageID()
+		return last
+	})
+	if acked == nil || !follows(last, acked) {
+		return nil, acked != nil
+	}
+	return last, true
 }
 
 // replaceIfOverlooked replaces a consumer that the admin API lists as active twice in a row, although the

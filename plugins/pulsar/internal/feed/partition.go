@@ -44,6 +44,8 @@ type partition struct {
 	consumer atomic.Pointer[consumer] // the current consumer; nil while it is being replaced
 	// unannounced is true from when watchActivation replaces a consumer until the broker picks an active one.
 	unannounced atomic.Bool
+	// silentBacklog is the end of the backlog for which watchSilence last replaced a consumer. Only watchSilence uses it.
+	silentBacklog lib.MessageID
 
 	// Used only by the run goroutine.
 	queueSize    int
@@ -164,10 +166,13 @@ func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 
 // consume passes c's messages on for delivery until c ends.
 func (p *partition) consume(c *consumer) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	if p.awaitsActivation() {
-		var watching sync.WaitGroup
 		watching.Go(c.watchActivation)
-		defer watching.Wait()
+	}
+	if p.feed.config.Intake.Failover && !p.feed.config.Options.Temporary { // a new temporary consumer would lose its position
+		watching.Go(c.watchSilence)
 	}
 	var entry partialEntry
 	for c.ctx.Err() == nil {
