@@ -8,7 +8,8 @@ import (
 )
 
 // Pattern matches topics of one namespace by their whole names: "orders-.*" does
-// not match "old-orders-1".
+// not match "old-orders-1". A subscription to "orders" therefore does not read its own
+// dead letters from "orders-dead".
 type Pattern struct {
 	tenant    string
 	namespace string
