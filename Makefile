@@ -77,6 +77,11 @@ PLATFORMS ?= linux/amd64 linux/arm linux/arm64 darwin/amd64 darwin/arm64
 dist: ## build release archives and checksums for PLATFORMS into bin/dist/
 	@GO='$(GO)' ./tools/dist.sh '$(DIST)' '$(PLATFORMS)' $(DISTFLAGS) $(PROGRAMS)
 
+.PHONY: docs
+docs: ## build the manual as a searchable site in bin/site/ (needs Python 3.11 with venv, and npm)
+	@GO='$(GO)' ./tools/site.sh . $(BIN)/site
+	@echo 'To read it at http://127.0.0.1:8000/, run: python3 -m http.server -b 127.0.0.1 -d $(BIN)/site'
+
 .PHONY: demo
 demo: ## run one handler on three transports, with a plugin crash
 	@mkdir -p $(BIN)
@@ -107,7 +112,7 @@ TEST = GO='$(GO)' TESTED_MODULES='$(TESTED_MODULES)' ./tools/test.sh
 test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./...)
 	@$(TEST) default $(PKG)
-	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports. make test-race adds the race detector.'
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console and the documentation site in a browser; installation and the tutorial; the conformance reports. make test-race adds the race detector.'
 
 .PHONY: test-integration
 test-integration: needs ## run the tests that need real servers, then make reports; PKG=./plugins/mqtt/... runs a part
@@ -153,10 +158,10 @@ lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kuberne
 	./tools/manifest.sh $(PYTHON)/kubernetes-validate examples/shop/deploy/kubernetes.yaml
 
 .PHONY: lint-web
-lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
+lint-web: ## the part of lint that checks the web console and the browser tests (needs Node.js 20 and npm)
 	@./tools/web.sh >/dev/null
 	.cache/web/node_modules/.bin/tsc -p tools/web
-	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console plugins/postgres/testdata
+	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console test/site plugins/postgres/testdata
 
 .PHONY: fresh
 fresh: ## check that generated code is current and the protocol is compatible

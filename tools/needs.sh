@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that the integration tests need, builds the
-# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ, Apicurio, moto, GoReleaser and
-# the Python peers. Without apt-get it lists the missing packages and fails.
+# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ, Apicurio, moto, GoReleaser,
+# Zensical and the Python peers. Without apt-get it lists the missing packages and fails.
 # The argument "chaos" adds the programs that drop packets.
 set -euo pipefail
 # At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
@@ -90,4 +90,5 @@ fi
 "$(dirname "$0")/rabbitmq.sh" >/dev/null
 "$(dirname "$0")/serializers.sh" >/dev/null
 "$(dirname "$0")/web.sh" >/dev/null
+"$(dirname "$0")/zensical.sh" >/dev/null
 "$(dirname "$0")/goreleaser.sh" >/dev/null

@@ -4,6 +4,10 @@
 // tools/dist.sh runs it in the repository's root:
 //
 //	go list -deps -json PROGRAM... | releasedocs DIRECTORY GIT-REVISION
+//
+// With -site, it writes the pages and the navigation from which tools/site.sh builds the site:
+//
+//	releasedocs -site CHECKOUT DIRECTORY
 package main
 
 import (
@@ -21,8 +25,11 @@ func main() {
 }
 
 func run(args []string) error {
+	if len(args) == 3 && args[0] == "-site" {
+		return writeSite(os.DirFS(args[1]), args[2])
+	}
 	if len(args) != 2 {
-		return errors.New("expected DIRECTORY and GIT-REVISION; run it through make dist")
+		return errors.New("expected DIRECTORY and GIT-REVISION; run it through make dist or make docs")
 	}
 	text, err := notices(os.Stdin)
 	if err != nil {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -48,11 +49,75 @@ func TestModuleWithoutALicenseFailsTheRelease(t *testing.T) {
 	}
 }
 
-func TestOnlyLinksThatLeaveTheArchiveAreRewritten(t *testing.T) {
-	const kept = "[a](../README.md#top) [b](#b) [c](https://example.com) `f[T](x)`\n```go\nf[T](x)\n```\n"
-	got := relink(kept+"[`d`](../host/d.go#L1)", "docs", []string{"README.md"}, "v1")
-	if want := kept + "[`d`](" + repository + "/blob/v1/host/d.go#L1)"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+// readPage returns docs/page.md as readManual rewrites it, in a small repository.
+func readPage(text string) (string, error) {
+	m, err := readManual(fstest.MapFS{
+		"README.md":          {},
+		"docs/page.md":       {Data: []byte(text)},
+		"host/d.go":          {},
+		"examples/README.md": {Data: []byte("## Run `it`, twice\n```sh\n# comment\n```\n")},
+	}, "v1", "README.md")
+	return m["docs/page.md"], err
+}
+
+func TestLinksWithinTheManualAreKept(t *testing.T) {
+	const want = "[a](../README.md#top) [b](#b) [c](https://example.com) `f[T](x)`\n```go\nf[T](x)\n```\n"
+	if got, err := readPage(want); err != nil || got != want {
+		t.Errorf("got %q and error %v, want %q", got, err, want)
+	}
+}
+
+func TestLinksThatLeaveTheManualPointToTheRepository(t *testing.T) {
+	for link, url := range map[string]string{
+		"../host/d.go#L1":                    "/blob/v1/host/d.go#L1",
+		"../host/":                           "/tree/v1/host",
+		"..":                                 "/tree/v1",
+		"../examples#run-it-twice":           "/tree/v1/examples#run-it-twice",
+		"../examples/README.md#run-it-twice": "/blob/v1/examples/README.md#run-it-twice",
+	} {
+		got, err := readPage("[`d`](" + link + ")")
+		if want := "[`d`](" + repository + url + ")"; err != nil || got != want {
+			t.Errorf("got %q and error %v, want %q", got, err, want)
+		}
+	}
+}
+
+func TestEveryBrokenLinkIsReported(t *testing.T) {
+	links := []string{"gone.md", "gone.png", "../host/gone.go", "../gone/", "../../outside", "../examples#gone", "../examples/README.md#comment"}
+	_, err := readPage("[a](" + strings.Join(links, ") [a](") + ")")
+	for _, link := range links {
+		if want := "docs/page.md has a broken link to " + link + ":"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestNavigationFollowsTheIndex(t *testing.T) {
+	const index = `# Manual
+
+Start with [a](a.md), or see [e](e.md).
+
+## Guides
+
+1. [b](b.md#top)
+- [a](a.md), which uses [the host](https://example.com) and [b](b.md)
+
+## Reference
+
+| Topic | Pages |
+|---|---|
+| Brokers | [d](d.md), [c](../C.md) |
+`
+	m := manual{homePage: "", indexPage: index}
+	for _, name := range []string{"docs/a.md", "docs/b.md", "C.md", "docs/d.md", "docs/e.md", "docs/picture.png"} {
+		m[name] = ""
+	}
+	const want = `[{"Home":"README.md"},"docs/README.md",` +
+		`{"Guides":["docs/b.md","docs/a.md"]},` +
+		`{"Reference":[{"Brokers":["docs/d.md","C.md"]}]},` +
+		`{"Project":["docs/e.md",{"Source code":"` + repository + `"}]}]`
+	if got, err := json.Marshal(navigation(m)); err != nil || string(got) != want {
+		t.Errorf("got %s and error %v, want %s", got, err, want)
 	}
 }
 
