@@ -18,9 +18,9 @@ import (
 const repository = "https://github.com/longshore-go/longshore"
 
 var (
-	// linkOrCode matches the target of a Markdown link. It also matches code spans and
-	// blocks, so that link-like text inside them is skipped.
-	linkOrCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`|\\]\\([^)\\s]+\\)")
+	// linkOrCode captures the opening and the target of an inline link or a link definition.
+	// It also matches code spans and blocks, so that link-like text inside them is skipped.
+	linkOrCode = regexp.MustCompile("(?sm)```.*?```|`[^`\n]*`|" + `(\]\(|^\[[^]\n]+\]: +)([^)\s]+)`)
 	// headingOrCode captures the text of a heading, and skips code blocks in the same way.
 	headingOrCode = regexp.MustCompile("(?sm)```.*?```|^#+ ([^\n]*)")
 	// notInAnchor matches the characters of a heading that GitHub leaves out of its anchor.
@@ -101,11 +101,12 @@ func (m manual) write(dir string) error {
 // replaceLinks replaces the target of each link in the text with the result of replace.
 func replaceLinks(text string, replace func(link string) string) string {
 	return linkOrCode.ReplaceAllStringFunc(text, func(match string) string {
-		link, isLink := strings.CutPrefix(match, "](")
-		if !isLink {
+		parts := linkOrCode.FindStringSubmatch(match)
+		opening, link := parts[1], parts[2]
+		if link == "" {
 			return match
 		}
-		return "](" + replace(strings.TrimSuffix(link, ")")) + ")"
+		return opening + replace(link)
 	})
 }
 

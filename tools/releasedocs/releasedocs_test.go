@@ -75,8 +75,9 @@ func TestLinksThatLeaveTheManualPointToTheRepository(t *testing.T) {
 		"../examples#run-it-twice":           "/tree/v1/examples#run-it-twice",
 		"../examples/README.md#run-it-twice": "/blob/v1/examples/README.md#run-it-twice",
 	} {
-		got, err := readPage("[`d`](" + link + ")")
-		if want := "[`d`](" + repository + url + ")"; err != nil || got != want {
+		const forms = "[`d`](%[1]s) [d](%[1]s \"Title\")\n\n[d]: %[1]s\n"
+		got, err := readPage(fmt.Sprintf(forms, link))
+		if want := fmt.Sprintf(forms, repository+url); err != nil || got != want {
 			t.Errorf("got %q and error %v, want %q", got, err, want)
 		}
 	}
