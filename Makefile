@@ -164,16 +164,16 @@ lint-web: ## the part of lint that checks the web console and the browser tests 
 	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console test/site plugins/postgres/testdata
 
 .PHONY: fresh
-fresh: ## check that generated code is current and the protocol is compatible
+fresh: ## check that generated code and pages are current and the protocol is compatible
 	$(BUF) breaking --against $(IMAGE)
-	@./tools/fresh.sh $(BUF)
+	@GO='$(GO)' ./tools/fresh.sh $(BUF)
 
 .PHONY: vuln
 vuln: ## run govulncheck, if its database is reachable
 	@./tools/vuln.sh $(call tool,govulncheck)
 
 .PHONY: generate
-generate: ## regenerate protocol code and the service file schema
+generate: ## regenerate protocol code, the service file schema and the generated pages
 	$(PURE) $(BUF) generate
 	$(PURE) $(GO) generate ./...
 
