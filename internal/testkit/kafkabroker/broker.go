@@ -49,7 +49,7 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAIN:PLAINTEXT,TLS:SSL,LOGI
 
 // Setup is a [daemon.Setup]. The server's URL is the address of a listener without TLS or logins.
 func (c Config) Setup(s *daemon.Server) error {
-	jars, err := programtest.Install("jars.sh", "kafkabroker")
+	jars, err := installation()
 	if err != nil {
 		return err
 	}
@@ -84,6 +84,15 @@ func (c Config) Setup(s *daemon.Server) error {
 	return nil
 }
 
+// installation returns the directory of Kafka's jars. Set LONGSHORE_KAFKA to such a directory
+// to test another version.
+func installation() (string, error) {
+	if jars := os.Getenv("LONGSHORE_KAFKA"); jars != "" {
+		return jars, nil
+	}
+	return programtest.Install("jars.sh", "kafkabroker")
+}
+
 // reserve sets each address to a free port on loopback.
 func reserve(s *daemon.Server, addresses ...*string) error {
 	for _, address := range addresses {
@@ -101,6 +110,7 @@ func java(jars, dir string, load bool, args ...string) *exec.Cmd {
 	flags := []string{
 		"-Xmx1g", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Djava.io.tmpdir=" + dir, "-Djava.net.preferIPv4Stack=true",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(jars, "*"),
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.common.utils.AppInfoParser=info", // logs Kafka's version
 	}
 	if !load {
 		flags = append(flags, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmn128m")

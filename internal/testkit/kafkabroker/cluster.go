@@ -13,7 +13,6 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // clusterProperties leaves Kafka's timeouts at their defaults. The offsets topic has one partition, so
@@ -32,7 +31,7 @@ log.cleaner.dedupe.buffer.size=8388608
 // controller, and has its index as its ID. The Route gives the addresses at which they reach each other.
 func StartCluster(tb testing.TB, n int, via daemon.Route) []*daemon.Server {
 	tb.Helper()
-	jars, err := programtest.Install("jars.sh", "kafkabroker")
+	jars, err := installation()
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -6,11 +6,14 @@
   <groupId>longshore</groupId>
   <artifactId>kafka</artifactId>
   <version>1</version>
+  <properties>
+    <broker.version>4.4.0</broker.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
-      <version>4.4.0</version>
+      <version>${broker.version}</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

@@ -3,8 +3,8 @@
 //go:build integration
 
 // Command longshore-broker runs a NATS, RabbitMQ, Kafka, PostgreSQL or SQS test broker until SIGINT or
-// SIGTERM, and prints its address. With a second argument such as "create", it instead implements
-// the hook of that name for "longshore conform", such as --create.
+// SIGTERM, and prints two lines: its address, and the version that it reports or "unknown". With a second
+// argument such as "create", it instead implements the hook of that name for "longshore conform", such as --create.
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -29,6 +30,9 @@ var setups = map[string]daemon.Setup{
 	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some partitions
 	"sqs":      moto.SetupDroppingClosedPolls,           // so that the conformance report's totals do not vary
 }
+
+// loggedVersion matches the line in which NATS, RabbitMQ or Kafka logs its version at startup.
+var loggedVersion = regexp.MustCompile(`(?:\[INF\] +Version:|Starting RabbitMQ|Kafka version:) +(\S+)`)
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -54,7 +58,11 @@ func run(args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	if _, err := fmt.Fprintln(os.Stdout, s.URL); err != nil {
+	version := "unknown"
+	if match := loggedVersion.FindStringSubmatch(s.Output()); match != nil {
+		version = match[1]
+	}
+	if _, err := fmt.Fprintf(os.Stdout, "%s\n%s\n", s.URL, version); err != nil {
 		return err
 	}
 	select {

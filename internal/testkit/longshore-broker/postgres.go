@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/jackc/pgx/v5"
@@ -34,7 +35,7 @@ END $$;
 CREATE TRIGGER faults BEFORE INSERT ON longshore_queue.messages FOR EACH ROW EXECUTE FUNCTION public.inject_faults()`
 
 // servePostgres runs a server until ctx ends. SIGHUP crashes and restarts it. It prints the URL
-// after each start.
+// and the version after each start.
 func servePostgres(ctx context.Context) error {
 	restart := make(chan os.Signal, 1)
 	signal.Notify(restart, syscall.SIGHUP)
@@ -47,8 +48,12 @@ func servePostgres(ctx context.Context) error {
 	if err := execSQL(ctx, url, transport.MigrationSQL()+faultsSQL); err != nil {
 		return err
 	}
+	version, err := postgresVersion(ctx, url)
+	if err != nil {
+		return err
+	}
 	for {
-		if _, err := fmt.Fprintln(os.Stdout, url); err != nil {
+		if _, err := fmt.Fprintf(os.Stdout, "%s\n%s\n", url, version); err != nil {
 			return err
 		}
 		select {
@@ -60,6 +65,16 @@ func servePostgres(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// postgresVersion returns the server's version, without the packager's name that may follow it.
+func postgresVersion(ctx context.Context, url string) (string, error) {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return "", err
+	}
+	version, _, _ := strings.Cut(conn.PgConn().ParameterStatus("server_version"), " ")
+	return version, conn.Close(ctx)
 }
 
 func limitPostgresTopic(maxBytes int, condition string) func(context.Context, destination) error {

@@ -5,7 +5,8 @@
 // or configures the broker calls [Start].
 //
 // tools/pulsar.sh fetches Pulsar. The version is 4.0.7 because 4.0.8 and 4.1 do not
-// resolve from Maven Central alone.
+// resolve from Maven Central alone. The directories v3 and v5 have the poms of the
+// other versions that the release check runs.
 package pulsarbroker
 
 import (

@@ -42,6 +42,19 @@ func cacheDir() (string, error) {
 	return dir, nil
 }
 
+// installation returns the directory of Pulsar's jars, and the JVM flags that load their class
+// archive. Set LONGSHORE_PULSAR to a directory of jars to test another version, without an archive.
+func installation() (jarDir string, flags []string, err error) {
+	if dir := os.Getenv("LONGSHORE_PULSAR"); dir != "" {
+		return dir, nil, nil
+	}
+	cache, err := cacheDir()
+	if err != nil {
+		return "", nil, err
+	}
+	return filepath.Join(cache, "jars"), []string{"-XX:SharedArchiveFile=" + filepath.Join(cache, "classes.jsa")}, nil
+}
+
 // javaCommand returns a function that creates a java command with Pulsar's class path and JVM
 // flags. It writes the logging configuration to dir. main is the main class and its arguments.
 func javaCommand(c Config, dir string, main ...string) (func() *exec.Cmd, error) {
@@ -49,15 +62,14 @@ func javaCommand(c Config, dir string, main ...string) (func() *exec.Cmd, error)
 	if err != nil {
 		return nil, errors.New("java is missing: " + installHint)
 	}
-	cache, err := cacheDir()
+	jarDir, args, err := installation()
 	if err != nil {
 		return nil, err
 	}
-	jars, err := filepath.Glob(filepath.Join(cache, "jars", "*.jar"))
+	jars, err := filepath.Glob(filepath.Join(jarDir, "*.jar"))
 	if err != nil {
 		return nil, fmt.Errorf("list the jars: %w", err)
 	}
-	args := []string{"-XX:SharedArchiveFile=" + filepath.Join(cache, "classes.jsa")}
 	if c.Archive != "" {
 		args = []string{"-XX:ArchiveClassesAtExit=" + c.Archive}
 	}
