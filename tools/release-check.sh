@@ -1,29 +1,76 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # release-check.sh DIR [PART...] runs the long checks, writes their logs to DIR and prints one table.
-# A part that fails does not stop the others. Run it through make release-check.
+# A part that fails does not stop the others. The exit status is 0 only if every part ran and passed.
+# Run it through make release-check.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 logs=$1
 shift
 go=${GO:-go}
-all='race portable platforms simulate volume planted replica move postgres-14 postgres-18 crash chaos'
+# The oldest widely used and the newest version of each broker, except those that CI runs.
+# docs/reference/tested.md must name each. The part "brokers" stands for all of them.
+brokers='kafka-3.7.2 nats-2.10.29 nats-2.15.4 rabbitmq-3.12.13 pulsar-3.0.7 pulsar-5.0.2 mosquitto-2.0.20 postgres-14 postgres-18'
+all="race portable platforms simulate volume planted replica move $brokers crash chaos"
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
 	CGO_ENABLED=0 "$go" test -vet=off -count=1 -timeout 1h "$@"
 }
 
-on_postgres() { # VERSION
-	local bin=/usr/lib/postgresql/$1/bin
-	if [ ! -x "$bin/initdb" ]; then
-		bin=$scratch/$1/bin
-		micromamba create -q -y -p "$scratch/$1" --override-channels -c conda-forge "postgresql=$1" || return "$not_installed"
-	fi
-	"$bin/postgres" --version &&
-		make needs &&
-		PATH=$bin:$PATH go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/client/pgprepare ./test/compat
+from_conda() { # PREFIX PACKAGE=VERSION
+	micromamba create -q -y -p "$1" --override-channels -c conda-forge "$2"
 }
+
+# Installs a broker, and sets the variable by which the test kits find it.
+use_broker() { # NAME VERSION
+	local prefix=$scratch/$1-$2
+	case $1 in
+	kafka)
+		export LONGSHORE_KAFKA
+		LONGSHORE_KAFKA=$(./tools/jars.sh kafkabroker "$2")
+		;;
+	nats)
+		export LONGSHORE_NATS=$prefix/nats-server
+		# The newest server may need a newer Go.
+		GOTOOLCHAIN=auto GOBIN=$prefix CGO_ENABLED=0 "$go" install "github.com/nats-io/nats-server/v2@v$2"
+		;;
+	rabbitmq)
+		export LONGSHORE_RABBITMQ=$prefix
+		from_conda "$prefix" "rabbitmq-server=$2"
+		;;
+	pulsar)
+		if [ "${2%%.*}" -ge 5 ]; then # Pulsar 5 needs Java 21
+			PATH=$prefix/bin:$PATH
+			from_conda "$prefix" openjdk=21 || return
+		fi
+		export LONGSHORE_PULSAR
+		LONGSHORE_PULSAR=$(./tools/jars.sh "pulsarbroker/v${2%%.*}" "$2")
+		;;
+	mosquitto)
+		PATH=$prefix/sbin:$PATH
+		from_conda "$prefix" "mosquitto=$2"
+		;;
+	postgres)
+		if [ -x "/usr/lib/postgresql/$2/bin/initdb" ]; then
+			PATH=/usr/lib/postgresql/$2/bin:$PATH
+		else
+			PATH=$prefix/bin:$PATH
+			from_conda "$prefix" "postgresql=$2"
+		fi
+		;;
+	esac
+}
+
+# Runs the conformance suite on a broker. The subshell keeps its variables from the other parts.
+on_broker() ( # NAME VERSION
+	make needs || return
+	use_broker "$1" "$2" || return "$not_installed"
+	make -o needs reports "CONFORM_SERVER=$1-$2" || return
+	if [ "$1" = postgres ]; then
+		go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/client/pgprepare ./test/compat
+	fi
+)
 
 # Compiles every package with its tests, and links the programs. Nothing runs, so it skips optimisation.
 compile_for() ( # OS/ARCH
@@ -56,15 +103,26 @@ run_part() {
 	planted) make needs && (cd examples/redis-transport && go_test -tags integration -run Planted -planted) ;;
 	replica) make needs && go_test -tags integration,history -run Replica ./test/compat ;;
 	move) make needs && go_test -tags integration -run TestMove ./test/crash -moves ;;
-	postgres-*) on_postgres "${1#postgres-}" ;;
+	*-[0-9]*) on_broker "${1%%-*}" "${1#*-}" ;;
 	*) make "$1" ;;
 	esac
 }
 
-[ $# -gt 0 ] || set -- $all
+# Prints the commit of the checkout, with "-dirty" if files are changed or untracked.
+revision() {
+	local commit changes
+	if commit=$(git rev-parse --short HEAD 2>/dev/null) && changes=$(git status --porcelain); then
+		echo "$commit${changes:+-dirty}"
+	else
+		echo unknown
+	fi
+}
+
+parts=${*:-$all}
+set -- ${parts//brokers/$brokers}
 for part; do
 	if [[ " $all " != *" $part "* ]]; then
-		echo "unknown part \"$part\": set PARTS to any of $all" >&2
+		echo "unknown part \"$part\": set PARTS to brokers, or to any of $all" >&2
 		exit 2
 	fi
 done
@@ -74,24 +132,27 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 chmod a+rx "$scratch" # if the tests run as root, PostgreSQL and portable.sh run as nobody
 
-row='%-12s  %-24s  %8s  %s'
-table=("$(printf "$row" Part Result Time Log)")
-passed=0
-failed=0
+row='%-16s  %-24s  %-16s  %8s  %s'
+table=("$(printf "$row" Part Result Commit Time Log)")
+status=0
 for part; do
-	echo "== $part"
+	log=$logs/$part.log
+	commit=$(revision)
 	began=$SECONDS
-	if run_part "$part" 2>&1 | tee "$logs/$part.log"; then
+	echo "== $part on commit $commit" | tee "$log"
+	if run_part "$part" 2>&1 | tee -a "$log"; then
 		result=passed
-		passed=$((passed + 1))
 	elif [ $? = "$not_installed" ]; then
 		result='NOT RUN: did not install'
 	else
 		result=FAILED
-		failed=$((failed + 1))
 	fi
-	table+=("$(printf "$row" "$part" "$result" "$((SECONDS - began)) s" "$logs/$part.log")")
+	[ "$result" = passed ] || status=1
+	# If the checkout changed meanwhile, the part may have tested some of the changes.
+	[ "$(revision)" = "$commit" ] || commit=${commit%-dirty}-dirty
+	echo "== $part on commit $commit: $result" | tee -a "$log"
+	table+=("$(printf "$row" "$part" "$result" "$commit" "$((SECONDS - began)) s" "$log")")
 done
 echo
 printf '%s\n' "${table[@]}"
-[ "$failed" = 0 ] && [ "$passed" -gt 0 ]
+exit "$status"

@@ -3,11 +3,32 @@
 # reports.sh DIR runs the conformance suite for each tools/conformance/TRANSPORT[-VARIANT].yaml,
 # writes the reports to DIR and checks their totals against docs/internals/conformance.md.
 # Subscription options are in tools/conformance/options/. It starts its own brokers.
+#
+# With CONFORM_SERVER=NAME-VERSION, such as kafka-3.7.2, it runs only that server's transport, and writes
+# the reports to DIR/NAME-VERSION. It fails if the server that starts reports another version.
 set -euo pipefail
 PATH=$PATH:/usr/sbin
 export AWS_EC2_METADATA_DISABLED=true
 dir=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
+only='*' # the transports to run, as a pattern
+wanted_version=
+if [ -n "${CONFORM_SERVER:-}" ]; then
+	only=${CONFORM_SERVER%%-*}
+	[ "$only" != mosquitto ] || only=mqtt
+	wanted_version=${CONFORM_SERVER#*-}
+	dir=$dir/$CONFORM_SERVER
+	mkdir -p "$dir"
+fi
+names=
+for settings in tools/conformance/*.yaml; do
+	name=$(basename "$settings" .yaml)
+	[[ ${name%%-*} != $only ]] || names="$names $name"
+done
+if [ -z "$names" ]; then
+	echo "no transport uses $CONFORM_SERVER: set CONFORM_SERVER to a name and a version, such as kafka-3.7.2" >&2
+	exit 2
+fi
 scratch=$(mktemp -d)
 mosquitto=
 brokers= # process IDs
@@ -49,7 +70,7 @@ mosquitto() { # starts Mosquitto on a port that is free and sets port
 	cat "$scratch/mosquitto.log" >&2
 	return 1
 }
-broker() { # NAME COMMAND...: sets url to the first line of COMMAND, which it starts once
+broker() { # NAME COMMAND...: starts COMMAND once, and sets url to the first line of its output
 	local out=$scratch/$1.url
 	shift
 	if [ ! -f "$out" ]; then
@@ -62,13 +83,23 @@ broker() { # NAME COMMAND...: sets url to the first line of COMMAND, which it st
 	fi
 	url=$(head -n 1 "$out")
 }
-for settings in tools/conformance/*.yaml; do
-	name=$(basename "$settings" .yaml)
+check_version() { # NAME VERSION: fails if another version is wanted. 14 stands for any 14.x.
+	[ -n "$wanted_version" ] || return 0
+	if [[ $2. != "$wanted_version".* ]]; then
+		echo "$1: the server reports version $2, not $wanted_version: run make release-check PARTS=$CONFORM_SERVER, which installs it" >&2
+		return 1
+	fi
+	echo "$1: the server reports version $2"
+}
+for name in $names; do
+	settings=tools/conformance/$name.yaml
+	version=unknown
 	args=(--settings "$settings")
 	options=tools/conformance/options/$name.yaml
 	[ ! -f "$options" ] || args+=(--options "$options")
 	if [ "${name%%-*}" = mqtt ]; then
 		[ -n "$mosquitto" ] || mosquitto
+		version=$(sed -n 's/.* mosquitto version \(.*\) starting$/\1/p' "$scratch/mosquitto.log")
 		sed "s,mqtt://127.0.0.1:1883,mqtt://127.0.0.1:$port," "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
 		args+=(--collect 'bin/longshore-mqtt-outside collect' --broker "127.0.0.1:$port")
@@ -80,6 +111,7 @@ for settings in tools/conformance/*.yaml; do
 		args[1]=$scratch/$name.yaml
 		admin=$(sed -n 2p "$scratch/pulsar.url")
 		echo "admin_url: $admin" >>"$scratch/$name.yaml"
+		version=$(tools/conformance/hook.sh pulsar-version "$admin")
 		tools/conformance/hook.sh pulsar-setup "$admin"
 		args+=(--collect 'bin/longshore-pulsar-outside collect' --broker "${url#*://}")
 		args+=(--create "tools/conformance/hook.sh pulsar-create $admin" --refuse "tools/conformance/hook.sh pulsar-refuse $admin")
@@ -91,6 +123,7 @@ for settings in tools/conformance/*.yaml; do
 		server=${name%%-*}
 		[ "$server" != sqs ] || server=$name # a shared moto answers so slowly that leases expire
 		broker "$server" bin/longshore-broker "${name%%-*}"
+		version=$(sed -n 2p "$scratch/$server.url")
 		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
 		address=${url#*://}
@@ -103,6 +136,7 @@ for settings in tools/conformance/*.yaml; do
 			args+=(--create "bin/longshore-broker ${name%%-*} create")
 		fi
 	fi
+	check_version "$name" "$version"
 	[ "${#running[@]}" -lt 3 ] || ended # runs mostly wait, so they can overlap
 	report "$name" "${args[@]}" &
 	running[$!]=1
@@ -110,13 +144,15 @@ done
 while [ "${#running[@]}" -gt 0 ]; do ended; done
 
 measured() { # prints "NAME PASSED FAILED NOT-APPLICABLE NOT-PROVED" for each report
-	for settings in tools/conformance/*.yaml; do
-		name=$(basename "$settings" .yaml)
+	for name in $names; do
 		awk -v name="$name" '/^\*\*[0-9]+ passed/ { gsub(/[^0-9]+/, " "); print name, $1, $2, $3, $4 }' "$dir/$name.md"
 	done
 }
-documented() { # prints the same for each row of the summary table
-	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/internals/conformance.md
+documented() { # prints the same for each row of the summary table whose transport ran
+	awk -F '[ `]*[|][ `]*' '$4 ~ /^[0-9]+$/ { print $2, $4, $5, $6, $7 }' docs/internals/conformance.md |
+		while read -r name totals; do
+			[[ ${name%%-*} != $only ]] || echo "$name $totals"
+		done
 }
 if ! diff <(documented | sort) <(measured | sort) >&2; then
 	echo "the table in docs/internals/conformance.md (<) differs from the reports (>): fix the transport or update the table" >&2

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -41,6 +42,94 @@ func TestReleaseCheckContinuesAfterAFailureAndReportsIt(t *testing.T) {
 	wantRun(t, 1, `crash +FAILED .*\nchaos +passed`, "./release-check.sh", logs, "crash", "chaos")
 	wantRun(t, 0, `chaos +passed`, "./release-check.sh", logs, "chaos")
 	wantRun(t, 2, `unknown part "kaos"`, "./release-check.sh", logs, "chaos", "kaos")
+}
+
+func TestReleaseCheckFailsIfABrokerDoesNotInstall(t *testing.T) {
+	fakeProgram(t, "make", "true")
+	fakeProgram(t, "micromamba", "false")
+	fakeProgram(t, "go", "true")
+	fakeProgram(t, "mvn", "mkdir jars")
+	t.Setenv("GO", "go")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	wantRun(t, 1, `kafka-\S+ +passed(?s:.*)mosquitto-\S+ +NOT RUN(?s:.*)chaos +passed`, "./release-check.sh", t.TempDir(), "brokers", "chaos")
+}
+
+func TestReleaseCheckRecordsTheCommit(t *testing.T) {
+	for name, test := range map[string]struct{ changedBefore, make, want string }{
+		"clean":          {make: "true", want: "abc123"},
+		"dirty":          {changedBefore: "M go.mod", make: `: >"$CHANGES"`, want: "abc123-dirty"},
+		"changed midway": {make: `echo M go.mod >"$CHANGES"`, want: "abc123-dirty"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logs := t.TempDir()
+			t.Setenv("CHANGES", logs+"/changes")
+			write(t, logs+"/changes", test.changedBefore)
+			fakeProgram(t, "git", `if [ "$1" = status ]; then cat "$CHANGES"; else echo abc123; fi`)
+			fakeProgram(t, "make", test.make)
+			wantRun(t, 0, `chaos +passed +`+test.want+` `, "./release-check.sh", logs, "chaos")
+			wantRun(t, 0, `on commit `+test.want+`: passed\n$`, "cat", logs+"/chaos.log")
+		})
+	}
+}
+
+func TestReportsForOneServerCheckItsVersionAndTotals(t *testing.T) {
+	// The script runs in a checkout with a fake server and a fake suite.
+	checkout := t.TempDir()
+	write(t, checkout+"/tools/reports.sh", read(t, "reports.sh"))
+	write(t, checkout+"/tools/conformance/kafka.yaml", "brokers: BROKER_URL")
+	write(t, checkout+"/tools/conformance/pipe.yaml", "")
+	write(t, checkout+"/docs/internals/conformance.md", "| `pipe` | | 5 | 0 | 0 | 0 |\n| `kafka` | | 9 | 0 | 2 | 1 |")
+	write(t, checkout+"/bin/longshore-broker", "#!/bin/sh\nprintf '127.0.0.1:1\\n3.7.2\\n'; exec tail -f /dev/null")
+	write(t, checkout+"/bin/longshore", `#!/bin/sh
+		for report; do :; done
+		echo "**$TOTALS**" >"$report"
+		exit "$STATUS"`)
+	const documented = "9 passed, 0 failed, 2 not applicable, 1 not proved"
+	for name, test := range map[string]struct {
+		server, totals, suiteStatus string
+		wantStatus                  int
+		want                        string
+	}{
+		"as documented":   {"kafka-3.7.2", documented, "0", 0, `reports version 3.7.2\n`},
+		"major version":   {"kafka-3", documented, "0", 0, `reports version 3.7.2\n`},
+		"another version": {"kafka-3.7.21", documented, "0", 1, `reports version 3.7.2, not 3.7.21`},
+		"all transports":  {"", documented, "0", 1, `< pipe 5 0 0 0\n---\n> pipe 9 0 2 1\n`},
+		"unknown server":  {"kafak-3.7.2", documented, "0", 2, `no transport uses kafak`},
+		"failed suite":    {"kafka-3.7.2", documented, "1", 1, `reports version 3.7.2\n`},
+		"less is proved":  {"kafka-3.7.2", "8 passed, 0 failed, 2 not applicable, 2 not proved", "0", 1, `> kafka 8 0 2 2`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("CONFORM_SERVER", test.server)
+			t.Setenv("TOTALS", test.totals)
+			t.Setenv("STATUS", test.suiteStatus)
+			wantRun(t, test.wantStatus, test.want, checkout+"/tools/reports.sh", t.TempDir())
+		})
+	}
+}
+
+func TestManualNamesEachVersionThatTheReleaseCheckRuns(t *testing.T) {
+	page := read(t, "../docs/reference/tested.md")
+	for _, part := range brokerParts(t) {
+		name, version, _ := strings.Cut(part, "-")
+		if name == "mosquitto" {
+			name = "mqtt"
+		}
+		// The row links to the transport's page, and its third cell is for the release check.
+		row := `(?m)^\|[^|]*\(transports/` + name + `\.md\)[^|]*\|[^|]*\|[^|]* ` + regexp.QuoteMeta(version) + `[.,]? `
+		if !regexp.MustCompile(row).MatchString(page) {
+			t.Errorf("docs/reference/tested.md does not name %s in the column of the release check", part)
+		}
+	}
+}
+
+// brokerParts returns the parts of the release check that run a broker, such as "kafka-3.7.2".
+func brokerParts(t *testing.T) []string {
+	t.Helper()
+	list := regexp.MustCompile(`(?m)^brokers='(.+)'$`).FindStringSubmatch(read(t, "release-check.sh"))
+	if list == nil {
+		t.Fatal("release-check.sh has no list of brokers")
+	}
+	return strings.Fields(list[1])
 }
 
 func TestPlatformCheckFailsIfOnePlatformDoesNotCompile(t *testing.T) {
@@ -115,6 +204,13 @@ func write(t *testing.T, path, content string) {
 	t.Helper()
 	check(t, os.MkdirAll(filepath.Dir(path), 0o700))
 	check(t, os.WriteFile(path, []byte(content+"\n"), 0o700))
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	check(t, err)
+	return string(content)
 }
 
 func check(t *testing.T, err error) {
