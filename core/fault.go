@@ -51,10 +51,12 @@ func (f *Fault) Error() string {
 	}
 	d := f.Diagnostics[0]
 	s := f.Message
-	if d.Path != "" {
-		s += ": " + d.Path
-	}
-	if d.Message != "" {
+	switch {
+	case d.Path != "" && d.Message != "":
+		s += ": " + d.Path + ": " + d.Message
+	case d.Path != "":
+		s += " (" + d.Path + ")"
+	case d.Message != "":
 		s += ": " + d.Message
 	}
 	if d.Fix != "" {

@@ -77,6 +77,8 @@ func TestFaultError(t *testing.T) {
 		{&core.Fault{Message: "connect"}, "connect"},
 		{&core.Fault{Message: "configure", Diagnostics: []core.Diagnostic{{Path: "tls.ca_file", Message: "no such file", Fix: "name one"}, {Path: "x"}}},
 			"configure: tls.ca_file: no such file; name one"},
+		{&core.Fault{Message: "connection refused", Diagnostics: []core.Diagnostic{{Path: "url", Fix: "check the port"}}},
+			"connection refused (url); check the port"},
 		{&core.Fault{Message: "configure", Diagnostics: []core.Diagnostic{{}}}, "configure"},
 	} {
 		if got := tt.f.Error(); got != tt.want {
