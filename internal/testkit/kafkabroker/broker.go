@@ -110,7 +110,9 @@ func java(jars, dir string, load bool, args ...string) *exec.Cmd {
 	flags := []string{
 		"-Xmx1g", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Djava.io.tmpdir=" + dir, "-Djava.net.preferIPv4Stack=true",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(jars, "*"),
-		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.common.utils.AppInfoParser=info", // logs Kafka's version
+		// This class logs Kafka's version. Its package differs between releases.
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.common.utils.AppInfoParser=info",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.common.utils.internals.AppInfoParser=info",
 	}
 	if !load {
 		flags = append(flags, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmn128m")
