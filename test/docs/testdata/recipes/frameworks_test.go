@@ -18,7 +18,7 @@ var (
 	recordNote func(context.Context, string) error
 )
 
-// Each sample has header lines, an empty line and the payload. other-frameworks.md says where they come from.
+// Each sample has header lines, an empty line and the payload. docs/reference/tested.md says where they come from.
 const (
 	springSample = `__TypeId__: shop.Sale
 
