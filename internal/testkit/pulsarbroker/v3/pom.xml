@@ -25,6 +25,27 @@
       <version>${broker.version}</version>
     </dependency>
   </dependencies>
+  <!-- Pulsar's own poms name these repositories. Disabling them makes Maven fetch from Maven Central alone. -->
+  <repositories>
+    <repository>
+      <id>confluent</id>
+      <url>https://disabled.invalid/</url>
+      <releases><enabled>false</enabled></releases>
+      <snapshots><enabled>false</enabled></snapshots>
+    </repository>
+    <repository>
+      <id>maven.restlet.org</id>
+      <url>https://disabled.invalid/</url>
+      <releases><enabled>false</enabled></releases>
+      <snapshots><enabled>false</enabled></snapshots>
+    </repository>
+    <repository>
+      <id>apache.snapshots</id>
+      <url>https://disabled.invalid/</url>
+      <releases><enabled>false</enabled></releases>
+      <snapshots><enabled>false</enabled></snapshots>
+    </repository>
+  </repositories>
   <build>
     <pluginManagement>
       <plugins>
