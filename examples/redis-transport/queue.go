@@ -27,8 +27,8 @@ func (s *session) Queues(ctx context.Context) (queues []pluginapi.Queue, _ error
 	const keysPerCall = 1000
 	seen := make(map[string]bool) // a scan can return a key twice
 	streams := s.client.ScanType(ctx, 0, "", keysPerCall, "stream").Iterator()
-	for streams.Next(ctx) {
-		seen[streams.Val()] = true
+	for stream := range streams.Vals(ctx) {
+		seen[stream] = true
 	}
 	for stream := range seen {
 		groups, err := s.client.XInfoGroups(ctx, stream).Result()
