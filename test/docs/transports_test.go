@@ -57,7 +57,7 @@ func transportPage(t *testing.T, name string) string {
 	text := filetest.Text(t, "../../docs/reference/transports/"+name+".md")
 	if withLogin {
 		goLogin := strings.TrimSpace(codeBlocks(t, text, "go")[1])
-		yamlLogin := strings.ReplaceAll(codeBlocks(t, text, "yaml")[1], "\n  ", "\n      ")
+		yamlLogin := regexp.MustCompile(`settings:\n(?: +.*\n)+`).FindString(codeBlocks(t, text, "yaml")[1])
 		text = replaceFirst(t, text, `settings\.Settings\{[^}]*\}`, goLogin)
 		text = replaceFirst(t, text, `settings: \{.*\}\n`, yamlLogin)
 	}
