@@ -16,7 +16,7 @@ import (
 func TestGeneratedPagesListTheSettingsOfThePlugins(t *testing.T) {
 	t.Parallel()
 	described := regexp.MustCompile(`(?m)^  (\S+)`)
-	documented := regexp.MustCompile("(?m)^### `(.+)`$")
+	documented := regexp.MustCompile("(?m)^### `(.+)`\n\n.") // a heading with its description
 	for _, name := range transports {
 		r := finish(t, command(t, "plugin", "describe", name))
 		_, settings, found := strings.Cut(r.out, "Endpoint settings")
@@ -25,7 +25,7 @@ func TestGeneratedPagesListTheSettingsOfThePlugins(t *testing.T) {
 		}
 		page := filetest.Text(t, "../../docs/reference/generated/"+name+".md")
 		if diff := cmp.Diff(captures(described, settings), captures(documented, page)); diff != "" {
-			t.Errorf("%s (-plugin +page); update internal/genreference and run make generate:\n%s", name, diff)
+			t.Errorf("%s (-plugin +page); give each setting a doc tag, update internal/genreference and run make generate:\n%s", name, diff)
 		}
 	}
 }

@@ -16,7 +16,9 @@ import (
 )
 
 // mayNameTransports lists the directories whose code may name a transport. The test skips them.
-var mayNameTransports = []string{"internal/plugin/fallback", "internal/testkit", "cmd/longshore/internal/demo"}
+var mayNameTransports = []string{
+	"internal/plugin/fallback", "internal/testkit", "cmd/longshore/internal/demo", "cmd/longshore/internal/genreference",
+}
 
 // otherMeanings lists, by file, the string literals that equal a transport's name but mean something else.
 var otherMeanings = map[string][]string{
