@@ -82,5 +82,5 @@ type SubscribeOptions struct {
 	Stream string `json:"stream,omitempty" doc:"The stream to read. Set it if the subject does not identify one, as with a mirror."`
 	// Temporary gives the subscription a private consumer, which is deleted at shutdown. After a
 	// crash, that takes five minutes. Not allowed on work queues.
-	Temporary bool `json:"temporary,omitempty" doc:"Reads through a consumer of its own, which is deleted at shutdown. After a crash, that takes five minutes. Not allowed on work queues."`
+	Temporary bool `json:"temporary,omitempty" doc:"Creates a private consumer, which is deleted at shutdown, or five minutes after a crash. Not allowed on work queues."`
 }

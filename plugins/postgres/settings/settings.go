@@ -34,5 +34,5 @@ type SubscribeOptions struct {
 	Lease core.Duration `json:"lease,omitempty" default:"30s" min:"1s" max:"24h" doc:"The time after which an unacked message is redelivered. The service extends it while a handler runs."`
 	// Temporary gives the subscription a private group, which is removed at shutdown. After a
 	// crash, that takes five minutes.
-	Temporary bool `json:"temporary,omitempty" doc:"Reads through a group of its own, which is removed at shutdown. After a crash, that takes five minutes."`
+	Temporary bool `json:"temporary,omitempty" doc:"Creates a private consumer group, which is deleted at shutdown, or five minutes after a crash."`
 }

@@ -16,7 +16,7 @@ type SubscribeOptions struct {
 	// It is refused on an exchange that divides messages among its queues, such as a
 	// consistent-hash exchange. Without the configure permission, the plugin recognizes those only
 	// by a numeric key.
-	Temporary bool `json:"temporary,omitempty" doc:"Reads exchange/key through a private queue that is deleted at the end."`
+	Temporary bool `json:"temporary,omitempty" doc:"Binds a private queue to exchange/key. The queue is deleted when the subscription ends."`
 	// QueueType overrides the endpoint's QueueType.
 	QueueType string `json:"queue_type,omitempty" enum:"quorum,classic" doc:"Overrides the endpoint's queue_type."`
 	// DeliveryLimit is the quorum queue's delivery-limit, or -1 for none. If it is nil, queues that
