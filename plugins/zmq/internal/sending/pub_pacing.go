@@ -111,7 +111,11 @@ func (p *Pub) canSend(m *core.Message) bool {
 		level, written := s.level(size)
 		switch {
 		case level == sendqueue.UnderHalf:
-			anyUnderHalf, s.progress.state = true, reading
+			anyUnderHalf = true
+			// Pacing keeps a queue half full, so one read would otherwise make overdue messages wait again.
+			if s.progress.state != slow || !p.backlogOverdue(time.Now()) {
+				s.progress.state = reading
+			}
 		case level == sendqueue.Ended || !s.progress.isReading(written):
 		default:
 			anyReading = true
@@ -184,14 +188,13 @@ func (p *Pub) checkProgress(now time.Time) {
 		return
 	}
 	p.pacing.round++
-	first := p.backlog.peek()
-	topic := p.config.Framing.FirstFrame(&first.message)
+	topic := p.config.Framing.FirstFrame(&p.backlog.peek().message)
 	pause := p.pacing.pausedFor(now.Sub(p.pacing.lastCheck))
 	p.pacing.lastCheck = now
 	if pause >= p.pacing.stallTimeout/2 {
 		p.pacing.resumedAt = now
 	}
-	expired := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumedAt)) >= p.pacing.maxAge && p.hasOtherSubscribers(topic)
+	overdue := p.backlogOverdue(now)
 	for _, s := range p.subscribers {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
@@ -203,10 +206,21 @@ func (p *Pub) checkProgress(now time.Time) {
 		switch {
 		case stalledFor >= p.pacing.stallTimeout:
 			s.progress.state, s.progress.writtenAtStall = stalled, s.peer.Out.Written()
-		case expired && s.filter.matches(topic):
+		case overdue && s.filter.matches(topic):
 			s.progress.state = slow
 		}
 	}
+}
+
+// backlogOverdue reports whether the first message of the backlog has held up other topics for too long;
+// see maxBlockingAge. p.mu must be held.
+func (p *Pub) backlogOverdue(now time.Time) bool {
+	if p.backlog.len() == 0 {
+		return false
+	}
+	first := p.backlog.peek()
+	waited := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumedAt))
+	return waited >= p.pacing.maxAge && p.hasOtherSubscribers(p.config.Framing.FirstFrame(&first.message))
 }
 
 // updateStallTime records the queue's progress and returns how long it has been unchanged

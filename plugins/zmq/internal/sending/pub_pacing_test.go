@@ -222,6 +222,34 @@ func TestSlowSubscriberDoesNotBlockOtherTopics(t *testing.T) {
 	})
 }
 
+// Pacing keeps a queue half full, so one read takes it below half. That does not mean that it has caught up.
+func TestOverdueBacklogDoesNotWaitAgainAfterOneRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pub := NewPub(Config{})
+		limits := sendqueue.Limits{Messages: 100}
+		sub := attach(t, pub, "slow", limits, "slow")
+		attach(t, pub, "other", limits, "other")
+		for i := range 500 {
+			pub.Publish(numbered("slow", i, 4<<10), sendqueue.Ticket{})
+		}
+		time.Sleep(stallTimeout / 2)
+
+		// The lock puts the reads between the progress check and the next send.
+		pub.mu.Lock()
+		pub.pacing.maxAge = stallTimeout / 4
+		pub.checkProgress(time.Now())
+		<-sub.countInOrder(2, 0)
+		pub.mu.Unlock()
+
+		synctest.Wait()
+		if n := pub.waiting(); n > 0 {
+			t.Errorf("%d overdue messages still wait for the slow subscriber", n)
+		}
+		pub.Close(t.Context())
+		detach(pub)
+	})
+}
+
 // Close sends the backlog to a subscriber that is still reading.
 func TestPubCloseSendsTheBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
