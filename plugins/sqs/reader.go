@@ -57,11 +57,12 @@ type reader struct {
 
 // handle identifies one delivery. It stays valid through a reconnect.
 type handle struct {
-	reader   *reader
-	id       string
-	receipt  string
-	polledAt time.Time
-	message  message // the received message, kept so that a reject can copy it to the dead-letter queue
+	reader      *reader
+	id          string
+	receipt     string
+	polledAt    time.Time
+	hiddenUntil time.Time // the earliest time at which the visibility timeout can end
+	message     message   // the received message, kept so that a reject can copy it to the dead-letter queue
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
@@ -115,9 +116,8 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 		size += deliveries[i].Message.Size()
 	}
 	r.size.Store(int64(max(size/len(received), 1)))
-	// To keep key order, the leases must not be near expiry. Renew them after a slow poll, whose response may be old.
-	if r.keepsOrder() && time.Since(began) > r.sub.Capabilities.MaxHold/10 {
-		switch err := r.renew(ctx, handles, began); {
+	if r.keepsOrder() { // the response to a slow poll may be old, and key order needs leases that are not near expiry
+		switch err := r.renew(ctx, handles); {
 		case errors.Is(err, driver.ErrStale):
 			r.session.log.Warn("messages arrived after their visibility timeout; SQS will redeliver them", "subscription", r.sub.Name)
 			return nil
@@ -131,18 +131,26 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 
 func (r *reader) keepsOrder() bool { return r.sub.KeepOrder && r.queue.isFIFO() }
 
-// renew extends the leases from a poll, and returns ErrStale if they may have expired first. A successful
-// extension proves nothing, because a server may accept an old receipt handle while another replica has the message.
-func (r *reader) renew(ctx context.Context, handles []any, polledAt time.Time) error {
-	lease := r.sub.Capabilities.MaxHold
-	if time.Since(polledAt) >= lease {
-		return driver.ErrStale
+// renew extends the leases from a poll until nine tenths of a lease are certainly left, as the driver assumes.
+// That takes no request after a fast poll, and a second one with a longer lease if the first is slow.
+//
+// It returns ErrStale if the leases may have expired first. A successful extension proves nothing, because a
+// server may accept an old receipt handle while another replica has the message.
+func (r *reader) renew(ctx context.Context, handles []any) error {
+	lease, first := r.sub.Capabilities.MaxHold, handles[0].(*handle)
+	for hold := lease; time.Until(first.hiddenUntil) < lease-lease/10; hold *= 2 {
+		deadline := first.hiddenUntil
+		if time.Now().After(deadline) {
+			return driver.ErrStale
+		}
+		if err := r.hide(ctx, handles, hold); err != nil {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return driver.ErrStale
+		}
 	}
-	err := r.hide(ctx, handles, lease)
-	if err == nil && time.Since(polledAt) >= lease {
-		return driver.ErrStale
-	}
-	return err
+	return nil
 }
 
 func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
@@ -184,7 +192,10 @@ func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 
 func (r *reader) delivery(received *types.Message, polledAt time.Time) pluginapi.Delivery {
 	m := fromSQS(received)
-	h := &handle{reader: r, id: aws.ToString(received.MessageId), receipt: aws.ToString(received.ReceiptHandle), polledAt: polledAt, message: m}
+	h := &handle{
+		reader: r, id: aws.ToString(received.MessageId), receipt: aws.ToString(received.ReceiptHandle),
+		polledAt: polledAt, hiddenUntil: polledAt.Add(r.sub.Capabilities.MaxHold), message: m,
+	}
 	if r.unwraps {
 		m = unwrapSNS(m)
 	}

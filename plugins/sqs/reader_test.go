@@ -195,6 +195,44 @@ func TestLaterMessageOfAGroupIsDeletedOnlyAfterTheEarlierOne(t *testing.T) {
 	}
 }
 
+// While "a" is being deleted, another replica may receive it. If "b" were then deleted, "a" would run last.
+func TestSlowDeleteKeepsTheRestOfItsGroupIfTheirLeasesEnd(t *testing.T) {
+	t.Parallel()
+	const lease = 5 * time.Second
+	for name, extended := range map[string]bool{"lease ends": false, "lease is extended": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newStub(t)
+			group := object{"MessageGroupId": "k"}
+			s.messages <- []object{{"MessageId": "a", "ReceiptHandle": "a", "Attributes": group}, {"MessageId": "b", "ReceiptHandle": "b", "Attributes": group}}
+			sub := s.subscribe("q.fifo", lease)
+			deliveries := s.receive(sub)
+			s.on(deleteAction, func(c call) any {
+				s.on(deleteAction, nil)
+				time.Sleep(lease)
+				return s.succeed(c)
+			})
+			settleBoth := func(kind core.VerdictKind, hold time.Duration) {
+				sub.Settle(t.Context(), []pluginapi.Verdict{
+					{Handle: deliveries[0].Handle, Kind: kind, Hold: hold}, {Handle: deliveries[1].Handle, Kind: kind, Hold: hold},
+				})
+			}
+			want := []string{"a"}
+			if extended {
+				settleBoth(core.VerdictExtend, time.Minute)
+				want = append(want, "b")
+			}
+			settleBoth(core.VerdictAck, 0)
+			check(t, sub.Close(t.Context())) // sends any acks that still wait
+			var deleted []string
+			for _, c := range s.seen(deleteAction) {
+				deleted = append(deleted, c.changes()...)
+			}
+			servicetest.Expect(t, "deleted", deleted, want...)
+		})
+	}
+}
+
 func TestAttemptsInADeadLetterQueueLeaveOutTheReceivesOfTheFirstQueue(t *testing.T) {
 	s := newStub(t)
 	sub := s.subscribe("q", time.Hour)
@@ -247,6 +285,25 @@ func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
 	s.offer("expired", "follower")
 	s.offer("held")
 	servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(s.subscribe("q.fifo", 9*time.Second))), "q.fifo held")
+}
+
+// The driver assumes that nine tenths of a lease are left when it gets a delivery.
+func TestSlowRenewalIsRepeatedWithALongerLease(t *testing.T) {
+	t.Parallel()
+	s := newStub(t)
+	for _, action := range []string{pollAction, hideAction} {
+		s.on(action, func(c call) any {
+			time.Sleep(time.Second) // more than a tenth of the lease
+			return s.succeed(c)
+		})
+	}
+	s.offer("a")
+	s.receive(s.subscribe("q.fifo", 9*time.Second))
+	var renewals []string
+	for _, c := range s.seen(hideAction) {
+		renewals = append(renewals, c.changes()...)
+	}
+	servicetest.Expect(t, "renewals", renewals, "a 9", "a 18")
 }
 
 func TestResponseOlderThanItsLeaseIsNotDeliveredEvenIfAnExtensionSucceeds(t *testing.T) {

@@ -18,7 +18,10 @@ import (
 // redriveTimeout limits copying to the dead-letter queue. It is short, because lease extensions wait for it.
 const redriveTimeout = 5 * time.Second
 
-var errBehindFailure = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "an earlier message of its group was not deleted"}
+var (
+	errBehindFailure = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "an earlier message of its group was not deleted"}
+	errLeaseEnded    = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the visibility timeout ended during slow deletes; raise visibility_timeout"}
+)
 
 // change is a request to delete a delivered message, or to set its visibility timeout.
 type change struct {
@@ -70,6 +73,9 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 
 // remove deletes messages. It deletes a group's messages one after another, and after a failure it keeps
 // the rest of that group.
+//
+// The driver checks the leases only before Settle, and they can end between two requests. Another replica may
+// then have an earlier message of the group. To keep key order, the later ones must stay so that they follow it.
 func (s *session) remove(ctx context.Context, removals []change) {
 	failed := make(map[string]bool) // by order key
 	for _, turn := range turns(removals) {
@@ -83,6 +89,8 @@ func (s *session) remove(ctx context.Context, removals []change) {
 			switch {
 			case failed[key]:
 				c.fail(errBehindFailure)
+			case c.reader.keepsOrder() && time.Now().After(c.hiddenUntil):
+				c.fail(errLeaseEnded)
 			case c.rejects:
 				rejects = append(rejects, c)
 			default:
@@ -188,6 +196,7 @@ func (c *client) hideBatch(ctx context.Context, batch []change) []error {
 		})
 	}
 	r := c.batchRequest("sqs:ChangeMessageVisibility", from.queue, shortTimeout)
+	sentAt := time.Now()
 	out, err := c.sqs.ChangeMessageVisibilityBatch(ctx, in, r.sqsOptions)
 	if err != nil {
 		return allFailed(len(batch), r.convert(err))
@@ -195,6 +204,11 @@ func (c *client) hideBatch(ctx context.Context, batch []change) []error {
 	errs := r.results(len(batch), out.Failed)
 	for _, changed := range out.Successful {
 		errs.set(changed.Id, nil)
+	}
+	for i, err := range errs {
+		if err == nil {
+			batch[i].hiddenUntil = sentAt.Add(batch[i].timeout)
+		}
 	}
 	return errs
 }
