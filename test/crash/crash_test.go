@@ -47,7 +47,7 @@ type source struct {
 	Topic          string
 	Settings       object
 	Options        object // subscription options
-	OrderedOptions object // used instead of Options in ordered modes, if Options would not deliver in order
+	OrderedOptions object // if set, replaces Options in ordered modes
 
 	sender      object // the settings of the endpoint that sends the load
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind

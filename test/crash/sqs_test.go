@@ -17,7 +17,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/moto"
 )
 
-const fifo = ".fifo"
+const (
+	fifo = ".fifo"
+	// fifoTakeover replaces takeover on FIFO queues. A group's messages are deleted one after another, so an ack
+	// can take 30 requests, and a busy moto needs 200 ms for each. A late ack would cause a duplicate without a kill.
+	fifoTakeover = "15s"
+)
 
 // The rounds that keep order use FIFO queues, and the others use standard queues.
 func TestGuaranteesHoldOnSQS(t *testing.T) {
@@ -26,7 +31,8 @@ func TestGuaranteesHoldOnSQS(t *testing.T) {
 	s := newSuite(t, func(t *testing.T) source {
 		return source{
 			Plugin: sqsPlugin(t), Settings: moto.Settings(url), Options: object{"visibility_timeout": takeover},
-			sender: moto.Settings(url), partitioned: true,
+			OrderedOptions: object{"visibility_timeout": fifoTakeover},
+			sender:         moto.Settings(url), partitioned: true,
 			create: func(name string, m mode) string {
 				if m.Ordered {
 					name += fifo
