@@ -94,8 +94,14 @@ test("finds a dead letter by the ID in the log, edits it and replays it", async 
   await see("This dead letter is no longer stored");
 });
 
-test("fits every page on a phone", async () => {
+test("fits every page on a phone", async (t) => {
   await page.setViewportSize({ width: 360, height: 740 });
+  t.after(() => page.setViewportSize({ width: 1280, height: 720 }));
+  // Only the first problem is open, so add one that is closed.
+  const { problems } = await getStatus();
+  const closed = problem("broker", { headline: "This headline is too long for one line on a phone" });
+  await mockStatus({ problems: [...problems, closed] });
+  t.after(() => page.unrouteAll({ behavior: "wait" }));
   const pages = ["subscriptions", "subscriptions/show?endpoint=in&subscription=orders", "plugins", "retries"];
   pages.push("retries/show?id=4", "dead-letters", "dead-letters/group?group=1", "dead-letters/show?id=2");
   pages.push("search?q=payment", "scheduled", `scheduled/show?${new URLSearchParams({ id: `name:${scheduleName}` })}`);
@@ -109,7 +115,6 @@ test("fits every page on a phone", async () => {
     );
     assert.deepEqual(outside, [], route);
   }
-  await page.setViewportSize({ width: 1280, height: 720 });
 });
 
 test("offers no actions to the read-only token", async () => {
