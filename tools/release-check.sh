@@ -40,12 +40,13 @@ use_broker() { # NAME VERSION
 		from_conda "$prefix" "rabbitmq-server=$2"
 		;;
 	pulsar)
-		if [ "${2%%.*}" -ge 5 ]; then # Pulsar 5 needs Java 21
-			PATH=$prefix/bin:$PATH
-			from_conda "$prefix" openjdk=21 || return
-		fi
 		export LONGSHORE_PULSAR
-		LONGSHORE_PULSAR=$(./tools/jars.sh "pulsarbroker/v${2%%.*}" "$2")
+		LONGSHORE_PULSAR=$(./tools/jars.sh "pulsarbroker/v${2%%.*}" "$2") || return
+		# Pulsar 5 needs Java 21. Maven ran first, because conda's Java ignores the system's certificates.
+		if [ "${2%%.*}" -ge 5 ]; then
+			PATH=$prefix/bin:$PATH
+			from_conda "$prefix" openjdk=21
+		fi
 		;;
 	mosquitto)
 		PATH=$prefix/sbin:$PATH
