@@ -24,6 +24,13 @@ const (
 	pluginRestartTime = 30 * time.Second
 	// republishTime is the longest time between two tries of a publish.
 	republishTime = time.Minute
+	// The delays between the tries of a parked copy double from firstParkDelay to longestParkDelay.
+	firstParkDelay   = 5 * time.Second
+	longestParkDelay = 5 * time.Minute
+	// commitTimeout is how long a host waits for the commit of an inbox transaction.
+	commitTimeout = 30 * time.Second
+	// A message whose commit has failed waits for a tenth of its age, but at most longestOutageDelay.
+	longestOutageDelay = 15 * time.Second
 	// callsPerSkip is the number of journal calls that skip a stored duplicate: claim, inbox lookup and removal.
 	callsPerSkip = 3
 )
@@ -62,6 +69,10 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 			if lease := w.source().MaxHold; lease > 0 {
 				n += repeatsPerFault * int(s.length/lease)
 			}
+		}
+		// A hanging handler keeps its schedule names locked, so the commit of another handler can time out.
+		if s.overlaps(inFlight) && s.kind == hang && w.Inbox && w.InHandlers {
+			n += int(s.length / commitTimeout)
 		}
 	}
 	for _, at := range w.failedWrites { // a failed write can roll back an inbox transaction, or make the host store a message twice
@@ -119,7 +130,7 @@ func (w *world) checkResumed(name string) {
 	if slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current != nil && r.current.handlers > 0 }) {
 		return
 	}
-	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil)
+	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil, w.copies[name].due)
 	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
 		since += s.MaxHold // after one expired ack timeout, the redelivery may take one more timeout
 	}
@@ -131,6 +142,36 @@ func (w *world) checkResumed(name string) {
 	}
 	if idle := w.now() - since - w.skippingTime(name, since); idle > resumeTime {
 		w.fail(name, fmt.Sprintf("%s waited while all handlers idled, for %v longer than any fault or delay explains", name, idle))
+	}
+}
+
+// noteLostTransaction records the delay after a run whose inbox transaction a fault may have ended. The host
+// learns of that only at the commit, which can be long after the fault. The caller holds w.mu.
+func (w *world) noteLostTransaction(r handlerRun) {
+	run := span{r.began, w.now()}
+	if w.Inbox && slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.disrupts() && s.overlaps(run) }) {
+		age := w.now() - w.byName[r.name].at
+		w.delayedUntil = max(w.delayedUntil, w.now()+min(age/10, longestOutageDelay))
+	}
+}
+
+// storedCopy is a copy of a message in the journal.
+type storedCopy struct {
+	delay time.Duration // the longest delay after its latest failed publish
+	due   time.Duration // the latest time of its next publish
+}
+
+// noteCopy follows the delays of parked copies. The caller holds w.mu.
+func (w *world) noteCopy(name string, action memjournal.Action) {
+	c, isCopy := w.copies[name]
+	switch {
+	case action == memjournal.Copied:
+		w.copies[name] = storedCopy{delay: firstParkDelay} // it may have been parked from the start
+	case action == memjournal.Stored:
+		delete(w.copies, name)
+	case action == memjournal.Rescheduled && isCopy:
+		delay := min(2*c.delay, longestParkDelay)
+		w.copies[name] = storedCopy{delay, w.now() + delay}
 	}
 }
 

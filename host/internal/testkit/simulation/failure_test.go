@@ -86,6 +86,16 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	return history.Failed
 }
 
+// noteBatchFailure records that a message's retry delay begins. In an inbox batch that is not when its
+// handler fails, but when the rest of the batch has run again. The caller holds w.mu.
+func (w *world) noteBatchFailure(name string, attempt int) {
+	delay := w.longestDelay(attempt)
+	if runs := w.attempts[name]; len(runs) > 0 {
+		delay = max(delay, runs[len(runs)-1].delay)
+	}
+	w.delayedUntil = max(w.delayedUntil, w.now()+delay)
+}
+
 // limitsSnoozes reports whether a message's snooze may count as a failure.
 func (w *world) limitsSnoozes(name string) bool {
 	return w.SnoozeTotal > 0 || name == w.endless.Message || w.source().MaxHold > 0 && !w.source().Extend

@@ -240,6 +240,7 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		p.hanging--
 	}
 	w.activeUntil = max(w.activeUntil, w.now()+r.delay)
+	w.noteLostTransaction(r)
 	if interruption != nil {
 		r.err, r.snooze = interruption, false
 	}

@@ -280,6 +280,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	case w.Order != "keep" && len(w.failures) > 0 && (code == "L-NACK" || code == "L-UNS"):
 		// If a nack fails, the message is redelivered only when its lease expires.
 		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
+	case code == "L-ERR" && w.Inbox && w.Batch > 0:
+		w.noteBatchFailure(id, attempt)
 	case code == "L-STALL":
 		p.loggedStall = true
 	case code == "L-CAP-DL":

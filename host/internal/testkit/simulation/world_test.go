@@ -74,6 +74,7 @@ type world struct {
 	stored        map[string]bool      // the messages that have been in the journal
 	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
 	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
+	copies        map[string]storedCopy
 	commits       int
 	timers        map[string]*timer   // by ID
 	changes       []*change           // the calls that schedule and cancel messages
@@ -99,7 +100,7 @@ func newWorld(d dice, c config) *world {
 		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), db: memjournal.New(),
 		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
 		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
-		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{},
+		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{}, copies: map[string]storedCopy{},
 		timers: map[string]*timer{}, successes: map[string][]*timer{}, stages: map[moveStage]chan struct{}{}, attempts: map[string][]attempt{},
 	}
 	for _, m := range w.messages {
@@ -304,6 +305,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 		e.Kind, e.Text = history.Stored, ""
 		w.stored[e.Message] = true
 	}
+	w.noteCopy(e.Message, c.Action)
 	if p := w.process(c.Replica); p != nil && c.Action == memjournal.Claimed {
 		p.uncounted = false // a new claim shows that the process is live again, so the move checks apply
 	}
