@@ -189,13 +189,15 @@ func (d *Dispatcher) passOverCostlyProbes() {
 	if d.breaker.state == CircuitClosed || d.c.KeepOrder {
 		return
 	}
-	d.queue.arrived.removeFunc(func(j job) bool {
+	passOver := func(j job) bool {
 		if !canBeOvertaken(j.item) || !d.isCostlyProbe(j) {
 			return false
 		}
 		d.queue.pushDue(j)
 		return true
-	})
+	}
+	d.queue.removeFromBacklogs(passOver) // a freed key's backlog would go before all new messages
+	d.queue.arrived.removeFunc(passOver)
 	d.resize()
 }
 

@@ -302,12 +302,17 @@ func (q *queue) removeFunc(match func(job) bool) {
 		}
 		return removed
 	})
+	q.removeFromBacklogs(remove)
+}
+
+// removeFromBacklogs removes the matching jobs from the keys' backlogs. The jobs keep their references to the keys.
+func (q *queue) removeFromBacklogs(match func(job) bool) {
 	if q.backlog == 0 {
 		return
 	}
 	q.backlog = 0
 	for _, k := range q.keys {
-		k.backlog.removeFunc(remove)
+		k.backlog.removeFunc(match)
 		q.backlog += k.backlog.len()
 	}
 }

@@ -208,6 +208,32 @@ func TestLastRetryWaitsForANewMessageAfterAnInconclusiveProbe(t *testing.T) {
 	}
 }
 
+func TestLastRetryThatWaitedForItsKeyLetsANewMessageProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		runs := make(chan string, 10)
+		caps := kindA
+		caps.Counts, caps.Order = core.CountNative, core.OrderNone
+		x := newFixture(t, caps, func(d *settlement.Delivery) settlement.HandlerResult {
+			runs <- string(d.Message.Payload)
+			time.Sleep(time.Second)
+			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}}
+		}, breaker, func(s *setup) {
+			s.o.Workers, s.o.Key = 2, byHeader
+			s.o.Circuit.Of, s.o.Policy.MaxAttempts = 1, 3
+		})
+		last := message("last", "key", "a")
+		last.Attempt = 3
+		x.p.deliver(message("first", "key", "a"), last)
+		time.Sleep(2 * time.Second) // the circuit opens meanwhile
+		x.p.deliver(message("new", "key", "b"))
+		for _, want := range []string{"first", "new", "last"} {
+			if got := <-runs; got != want {
+				t.Errorf("got the run %q, want %q", got, want)
+			}
+		}
+	})
+}
+
 // The circuit counts each message of a batch, and probes with batches of one message.
 func TestCircuitOfBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
