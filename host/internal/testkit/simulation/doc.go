@@ -67,4 +67,13 @@
 // Each random decision depends only on the seed and the name of the message or call, not on earlier
 // decisions. The Go runtime still orders simultaneous events and select cases at random, so a seed
 // may need a few runs to fail again.
+//
+// # Known failures
+//
+// Two rare cases fail a check. Neither loses or reorders a message.
+//
+//   - A publish is confirmed after its message has moved to the journal. Only memory holds that
+//     receipt, so a graceful restart sends the message again (seed 962074).
+//   - After a long freeze, a message reaches the host with little of its lease left. The lease can
+//     end before the host extends it, and the key then waits for one more lease (seed 4006369).
 package simulation
