@@ -99,7 +99,8 @@ const (
 
 // CircuitBreaker pauses a subscription while too many deliveries fail, so that an
 // outage does not use up every message's attempts. Messages already received wait
-// unsettled. A retry with one attempt left is a probe only if no other message is ready.
+// unsettled. A retry with one attempt left is a probe only if no other message is ready,
+// unless it must keep its turn because of key order or a broker's fixed ack timeout.
 //
 // Anything that leads to a retry counts as a failure: an error, a panic, an
 // unconfirmed publish or a postponed message. Drops, dead letters, [NeverRetry] and

@@ -117,8 +117,10 @@ func (p *process) checkProbe(name string, last bool) {
 			times++
 		}
 	}
+	// A redelivery keeps its turn if its ack timeout cannot be extended.
+	keepsTurn := !w.stored[name] && w.source().MaxHold > 0 && !w.source().Extend
 	switch {
-	case last && w.runs[name] > 1 && w.MaxAttempts != 1: // with one attempt, every probe is a last attempt
+	case last && w.runs[name] > 1 && w.MaxAttempts != 1 && !keepsTurn: // with one attempt, every probe is a last attempt
 		w.fail(name, "a probe uses the last attempt of "+name+", while other messages have not run")
 	case times > 1+bits.Len(uint(len(p.probes))):
 		w.fail(name, fmt.Sprintf("%s is %d of %d probes, while other messages have not run", name, times, len(p.probes)))
@@ -181,12 +183,18 @@ func (w *world) skippingTime(name string, since time.Duration) (d time.Duration)
 	if !w.Inbox || w.Order != "keep" {
 		return 0
 	}
+	perSkip := callsPerSkip * w.load.JournalLatency
+	for _, rate := range []float64{w.Rate, w.SharedRate} {
+		if rate > 0 { // a duplicate waits for the rate limits too
+			perSkip += time.Duration(float64(time.Second) / rate)
+		}
+	}
 	for _, e := range slices.Backward(w.events) {
 		if e.At <= since {
 			break
 		}
 		if e.Text == journalNote(memjournal.Removed) && w.byName[e.Message].key == w.byName[name].key {
-			d += callsPerSkip * w.load.JournalLatency
+			d += perSkip
 		}
 	}
 	return d
