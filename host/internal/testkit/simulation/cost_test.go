@@ -133,7 +133,9 @@ func (w *world) checkResumed(name string) {
 		return
 	}
 	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil, w.copies[name].due)
-	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
+	// To keep order, a host also releases the unstarted messages that follow an expired delivery of their key.
+	mayBeReleased := w.runs[name] > 0 || w.Order == "keep"
+	if s := w.source(); s.hasFixedAckTimeout() && mayBeReleased && since-w.byName[name].at > s.MaxHold {
 		since += s.MaxHold // after one expired ack timeout, the redelivery may take one more timeout
 	}
 	for _, s := range w.injected {
