@@ -240,10 +240,14 @@ func (c config) source() source {
 	return s
 }
 
-// hasFixedAckTimeout reports whether the source has an ack timeout that cannot be extended, and that is short
-// enough to expire during a run.
+// limitsHold reports whether the source has an ack timeout that cannot be extended.
+func (s source) limitsHold() bool {
+	return s.MaxHold > 0 && !s.Extend
+}
+
+// hasFixedAckTimeout reports whether such an ack timeout is short enough to expire during a run.
 func (s source) hasFixedAckTimeout() bool {
-	return s.MaxHold > 0 && s.MaxHold < settleLimit && !s.Extend
+	return s.limitsHold() && s.MaxHold < settleLimit
 }
 
 func (c config) settings(session string) settings.Settings {

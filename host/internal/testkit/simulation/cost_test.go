@@ -118,7 +118,7 @@ func (p *process) checkProbe(name string, last bool) {
 		}
 	}
 	// A redelivery keeps its turn if its ack timeout cannot be extended.
-	keepsTurn := !w.stored[name] && w.source().MaxHold > 0 && !w.source().Extend
+	keepsTurn := !w.stored[name] && w.source().limitsHold()
 	switch {
 	case last && w.runs[name] > 1 && w.MaxAttempts != 1 && !keepsTurn: // with one attempt, every probe is a last attempt
 		w.fail(name, "a probe uses the last attempt of "+name+", while other messages have not run")

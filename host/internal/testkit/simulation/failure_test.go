@@ -98,7 +98,7 @@ func (w *world) noteBatchFailure(name string, attempt int) {
 
 // limitsSnoozes reports whether a message's snooze may count as a failure.
 func (w *world) limitsSnoozes(name string) bool {
-	return w.SnoozeTotal > 0 || name == w.endless.Message || w.source().MaxHold > 0 && !w.source().Extend
+	return w.SnoozeTotal > 0 || name == w.endless.Message || w.source().limitsHold()
 }
 
 // mayHaveElapsed reports whether the host may find MaxElapsed exceeded for a run that fails now. Journal calls
