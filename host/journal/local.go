@@ -13,8 +13,8 @@ import (
 
 // WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace
 // an entry by one with the same Key. Within a batch, IDs follow the order of Add only
-// for entries with the same order key or the same Awaits. After an error nothing has
-// changed, not even the claims.
+// for entries with the same order key or the same Awaits. It declines to claim a new entry
+// that has a Key. After an error nothing has changed, not even the claims.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	level := unsynced
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
@@ -33,7 +33,7 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	}
 	j.claimsMu.Lock()
 	defer j.claimsMu.Unlock()
-	ended := j.claims.remove(released)
+	ended, claimed := j.claims.remove(released), make(claims)
 	share := shareFor(len(b.Add)+len(b.DeadLetters)-replaced, len(b.Reschedule)+replaced)
 	err := j.db.writeLeaving(ctx, level, share, func() error {
 		if err := j.db.rescheduleLocal(b.Reschedule); err != nil {
@@ -53,7 +53,16 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 		if err := j.db.addLocalLetters(b.DeadLetters); err != nil {
 			return err
 		}
-		return j.db.addLocal(b.Add)
+		clear(claimed) // a full disk repeats the transaction
+		if err := j.db.addLocal(b.Add, claimed); err != nil {
+			return err
+		}
+		for queue := range claimed {
+			if err := j.db.storeClaims(queue, j.claims[queue], claimed.of(queue)); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		for queue, ids := range ended {
@@ -62,6 +71,9 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 		return err
 	}
 	j.claims.remove(removed)
+	for queue := range claimed {
+		j.claims.add(queue, claimed.of(queue))
+	}
 	return nil
 }
 

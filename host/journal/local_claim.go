@@ -31,6 +31,8 @@ func (c claims) add(queue int64, ids []int64) {
 	}
 }
 
+func (c claims) of(queue int64) []int64 { return slices.Collect(maps.Keys(c[queue])) }
+
 // remove ends the claims on the given entries. It returns the IDs that were claimed, grouped by queue.
 func (c claims) remove(ids []int64) map[int64][]int64 {
 	ended := make(map[int64][]int64)

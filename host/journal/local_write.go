@@ -35,12 +35,12 @@ func (d *database) findOrInsert(find, insert string, args ...any) (id int64, err
 	return id, err
 }
 
-// addLocal inserts entries, one subscription at a time.
-func (d *database) addLocal(entries []localretry.Entry) error {
+// addLocal inserts entries, one subscription at a time. It adds those that it claims to claimed.
+func (d *database) addLocal(entries []localretry.Entry, claimed claims) error {
 	for _, group := range groupAndSort(entries) {
 		queue, err := d.queueID(group[0].Endpoint, group[0].Subscription)
 		if err == nil {
-			err = d.addToQueue(queue, group)
+			err = d.addToQueue(queue, group, claimed)
 		}
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func groupAndSort(entries []localretry.Entry) (groups [][]rankedEntry) {
 	return groups
 }
 
-func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
+func (d *database) addToQueue(queue int64, entries []rankedEntry, claimed claims) error {
 	lastID, err := d.lastID()
 	if err != nil {
 		return err
@@ -137,6 +137,10 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 			var key any
 			if e.Key != "" {
 				key = e.Key
+			} else if e.Claimed { // without a key the insert cannot be ignored, so the ID is certain
+				id := lastID + int64(done+n+1)
+				e.ID = stored.FormatID(id)
+				claimed.add(queue, []int64{id})
 			}
 			due := stored.Nanos(e.Due)
 			earliest, bodies = min(earliest, due), stored.AppendLocal(bodies, e)

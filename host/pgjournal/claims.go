@@ -43,6 +43,11 @@ type fence struct {
 	owner   int64
 	claims  *claims
 	seenIDs []int64 // every entry ID passed to the method args, even those that the fence excludes
+
+	// These fields are set if the write also claims new entries.
+	claiming bool
+	claimed  []int64
+	server   int64 // the database server's start time
 }
 
 // fenceCondition matches the entries that a write may change. Its four parameters come
@@ -95,6 +100,13 @@ func (j *Journal) writeFenced(ctx context.Context, queue func(b *pgx.Batch, f *f
 			} else {
 				delete(j.claims.byID, id)
 			}
+		}
+		switch {
+		case !f.claiming:
+		case err != nil: // the claims may have been committed anyway
+			j.claims.nextSweep.Store(new(time.Time))
+		default:
+			j.claims.add(owner, f.server, f.claimed)
 		}
 		return err
 	})

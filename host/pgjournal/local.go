@@ -23,6 +23,7 @@ import (
 // It does not change an entry that another replica has claimed, or whose claim this replica has
 // lost. It stores a dead letter that replaces an entry only if it can remove that entry. A batch
 // that adds to an order key is not committed after ctx's deadline, even by a process that froze.
+// It declines to claim a new entry that is held, or that has no Key.
 func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err error) {
 	d, removed := j.db, slices.Clip(batch.Remove)
 	letters := make([]letterRow, len(batch.DeadLetters))
@@ -40,6 +41,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		}
 	}
 	reschedule, rescheduled, rows := d.rescheduleLocal(batch.Reschedule)
+	toClaim := batch.Add // withoutFinished returns a copy, but the IDs must reach the caller
 	if j.repeating.Load() {
 		if batch.Add, err = d.withoutFinished(ctx, batch.Add); err != nil {
 			return err
@@ -53,6 +55,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		queueRows(b, reschedule, rows, f.args(rescheduled)...)
 		f.queueChange(b, "UPDATE longshore.entries SET "+clearClaim, true, batch.Release)
 		d.insertLocal(b, added)
+		d.claimAdded(b, f, toClaim)
 		if deadline, ok := ctx.Deadline(); ok && addsToKey(&batch) {
 			d.failAfter(b, deadline)
 		}
@@ -170,6 +173,30 @@ func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
 	queues.create(b)
 	queueRows(b, "INSERT INTO longshore.entries (service, local, held, "+columns+") SELECT $1, true, line IS NOT NULL, * FROM unnest("+arrays+`)
 		u (queue, line) ON CONFLICT (dedup) WHERE dedup IS NOT NULL DO NOTHING`, rows, d.service)
+}
+
+// claimAdded adds a statement to the batch that claims the inserted entries that ask for it, and sets their IDs.
+func (d *database) claimAdded(b *pgx.Batch, f *fence, entries []localretry.Entry) {
+	byKey := make(map[string]*localretry.Entry)
+	var dedups [][]byte
+	for i := range entries {
+		if e := &entries[i]; e.Claimed && e.Key != "" {
+			byKey[e.Key] = e
+			dedups = append(dedups, d.dedupValue("local", e.Key))
+		}
+	}
+	if len(dedups) == 0 {
+		return
+	}
+	f.claiming = true
+	var id int64
+	var key string
+	queueEach(b, "UPDATE longshore.entries SET owner = $1 WHERE dedup = ANY($2) AND dedup IS NOT NULL AND owner IS NULL AND NOT held AND "+
+		isLiveSQL("$1")+" RETURNING id, key", []any{f.owner, dedups}, []any{&id, scanText(&key)}, func() {
+		byKey[key].ID = stored.FormatID(id)
+		f.claimed = append(f.claimed, id)
+	})
+	readServerStart(b, &f.server)
 }
 
 // ClaimLocal implements [localretry.Store]. For each order key, it returns held entries

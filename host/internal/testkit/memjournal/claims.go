@@ -22,8 +22,16 @@ type claim struct {
 
 // fence keeps a write from changing entries that belong to another replica.
 type fence struct {
-	j     *Journal
-	owner int64
+	j       *Journal
+	owner   int64
+	claimed *[]int64 // the new entries that the write has claimed
+}
+
+// claim claims an entry that the write has added.
+func (f fence) claim(e *entry) {
+	e.owner = f.owner
+	*f.claimed = append(*f.claimed, e.id)
+	f.j.db.report(f.j.name, Claimed, e.message())
 }
 
 // entry returns the entry with an ID if the write may change it, and otherwise nil. A write may
@@ -54,8 +62,16 @@ func (j *Journal) withWriteLock(ctx context.Context, f func(owner int64) error) 
 // succeeds, it forgets their claims.
 func (j *Journal) writeFenced(ctx context.Context, call Call, ids []string, write func(fence) error) error {
 	return j.withWriteLock(ctx, func(owner int64) error {
-		refusal, err := query(ctx, j, call, func() error { return write(fence{j, owner}) })
+		var claimed []int64
+		refusal, err := query(ctx, j, call, func() error { return write(fence{j, owner, &claimed}) })
 		err = cmp.Or(err, refusal)
+		for _, id := range claimed {
+			if err != nil {
+				j.nextSweep.Store(new(time.Time))
+			} else {
+				j.claims[id] = claim{owner: owner}
+			}
+		}
 		for _, id := range stored.ParseIDs(ids) {
 			if c, ok := j.claims[id]; ok && err != nil {
 				j.claims[id] = claim{owner: c.owner, writeFailed: true}

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // WriteLocal implements [localretry.Store]. A batch that adds to an order key never commits once
@@ -69,8 +70,14 @@ func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 		}
 	}
 	for i := range b.Add {
-		if r := &b.Add[i]; !d.hasPassed(r, b.Add[i+1:]) {
-			d.insert(j.name, &entry{queue: localQueue(r.Endpoint, r.Subscription), key: r.Key, due: r.Due, retry: cloneRetry(r), awaits: r.Awaits})
+		r := &b.Add[i]
+		if d.hasPassed(r, b.Add[i+1:]) {
+			continue
+		}
+		e := d.insert(j.name, &entry{queue: localQueue(r.Endpoint, r.Subscription), key: r.Key, due: r.Due, retry: cloneRetry(r), awaits: r.Awaits})
+		if r.Claimed && e.owner == 0 && d.isLive(f.owner) {
+			f.claim(e)
+			r.ID = stored.FormatID(e.id)
 		}
 	}
 }
