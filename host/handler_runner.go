@@ -20,6 +20,8 @@ type handlerRunner interface {
 	bind(s *servedSubscription)
 	handle(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
 	exited(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
+	// publishFailed implements settlement.Options.PublishFailed.
+	publishFailed(d *settlement.Delivery, err error) settlement.HandlerResult
 	// markGivenUp implements dispatch.Config.GivingUp.
 	markGivenUp(ctx context.Context, d *settlement.Delivery, o core.Outcome) error
 	// batch returns the batch configuration, or nil unless HandleBatch registered the

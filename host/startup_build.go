@@ -118,6 +118,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil, DropsOverflow: s.declared.DropsOverflow,
 		OriginFormat:   s.endpoint.spec.GetOriginFormat(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
+		PublishFailed: s.config.handler.runner.publishFailed,
 		Failed: func(err error) {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
 		},

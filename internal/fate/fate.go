@@ -70,6 +70,7 @@ type Case struct {
 
 	Outage   time.Duration // how long the outage has lasted, if that is known
 	Refused  time.Duration // with BlameDestination: how long the destination has been refusing messages
+	Chosen   bool          // with BlameDestination: the destination depends on the message, and has refused it
 	Handled  bool          // the handler has succeeded, so only its publishes are left
 	Leaving  bool          // the host must give up the delivery now, as at shutdown
 	Renewing bool          // the blocked publish is the republish that WaitInQueue asked for

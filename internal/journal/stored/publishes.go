@@ -67,16 +67,6 @@ func appendFlagged(b, v []byte) []byte {
 // Empty reports whether there are no publishes.
 func (p Publishes) Empty() bool { return len(p.encoded) == 0 }
 
-// InFlight reports whether any of the publishes was in flight when p was stored.
-func (p Publishes) InFlight() bool {
-	for r := (wireReader{rest: p.waits}); len(r.rest) > 0; {
-		if _, tries := r.wait(); tries.Flight != 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // wait reads one publish's part of Publishes.waits.
 func (r *wireReader) wait() (chosen bool, _ Tries) {
 	chosen = r.number() != 0

@@ -48,6 +48,10 @@ func (in *intake) Prepare(d *frame.Deliveries) {
 // Enqueue implements stream.Sink.
 func (in *intake) Enqueue(items []*stream.Item) {
 	for i, item := range items {
+		if item.Origin == stream.FromStoredRetry && item.Local.InFlight {
+			in.executor.AwaitReceipts(item)
+			continue
+		}
 		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed}
 		switch {
 		case item.Line() != nil:

@@ -176,8 +176,9 @@ func (q *queue) dueIsNext() bool {
 	if q.yields != nil && q.yields(*q.due.first()) {
 		return false
 	}
-	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
-		return q.newTurns >= newPerStored
+	if first := q.due.first().item; q.newFirst && first.Origin != stream.FromPlugin {
+		// Stored publishes need no handler, and new publishes may have to wait for them.
+		return first.Handled() || q.newTurns >= newPerStored
 	}
 	return q.newTurns > 0
 }

@@ -26,6 +26,10 @@ const (
 	plainRetry = 30 * time.Second
 	// refusedRetry is the time between the probes of a destination that refuses messages.
 	refusedRetry = 5 * time.Second
+	// A destination that has accepted a message within recentlyAccepted is probably a full queue that is being
+	// read. It is probed every busyRetry.
+	recentlyAccepted = 10 * time.Second
+	busyRetry        = time.Second
 )
 
 // backlogs counts a subscription's messages that wait in the journal for failing destinations. At
@@ -55,14 +59,12 @@ func (e *Executor) Backlogs() (all []Backlog) {
 }
 
 // AwaitedEndpoint returns an endpoint that stored messages wait for, because it fails or is slow, or "".
+// The caller holds the lock.
 func (e *Executor) AwaitedEndpoint() string {
 	for _, w := range stored.Waits(e.o.Local.Stats()) {
 		return w.Awaits.Endpoint
 	}
-	for to := range e.outages.congestion.current() {
-		return to.Endpoint
-	}
-	return ""
+	return e.outages.congestion.endpoint
 }
 
 // BacklogFull returns why a backlog stops the subscription from reading, or zero. The caller holds the lock.
@@ -76,6 +78,8 @@ func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
 		return 0
 	case o.blame == fate.BlameConnection, o.silent:
 		return plainRetry
+	case time.Since(o.accepted) < recentlyAccepted:
+		return busyRetry
 	}
 	return refusedRetry
 }

@@ -82,6 +82,8 @@ type Options struct {
 	Copies         *copies.Scheduler
 	// PublishTimeout bounds each publish. The default is publish.DefaultTimeout.
 	PublishTimeout time.Duration
+	// PublishFailed is the HandlerResult.Failed of publishes that come from the journal.
+	PublishFailed func(d *Delivery, err error) HandlerResult
 
 	// These optional callbacks may run on any goroutine, without the lock, and must not block.
 
@@ -162,6 +164,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	e.attempts.limit = maxHistories
 	e.ownership.alarm.Fire = e.onOwnershipAlarm
 	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
+	e.outages.congestion = congestion{e: e, lines: make(map[core.Destination]*line)}
 	e.backlogs = backlogs{e: e, all: make(map[core.Destination]localretry.Stats)}
 	return e
 }

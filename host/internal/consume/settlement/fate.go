@@ -72,6 +72,8 @@ type outage struct {
 	to       core.Destination // the destination that a publish waits for, if any; like localretry.Entry.Awaits
 	since    time.Time        // when publishes began to wait
 	refusing time.Time        // when the destination began to refuse every publish
+	accepted time.Time        // when the destination last accepted a publish
+	quota    bool             // a full quota has refused a publish whose destination depends on the message
 	silent   bool             // the destination does not answer
 }
 
@@ -86,7 +88,7 @@ func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 		return noPublishOutage
 	}
 	wait := window.WaitFor(to.Name, fixed)
-	o := outage{blame: fate.BlameDependency, to: to, since: wait.Since, silent: wait.Silent}
+	o := outage{blame: fate.BlameDependency, to: to, since: wait.Since, accepted: wait.Accepted, silent: wait.Silent}
 	if wait.Down {
 		o.blame = fate.BlameConnection
 	} else if !wait.Refusing.IsZero() {
@@ -98,6 +100,7 @@ func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 // describe adds the outage to c.
 func (o *outage) describe(c fate.Case) fate.Case {
 	c.Blame, c.Outage, c.Refused = o.blame, age(o.since), age(o.refusing)
+	c.Chosen = o.quota
 	return c
 }
 

@@ -78,7 +78,7 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 		d.fate = fate.Fate{Action: fate.WaitAtSource}
 		return d.fate
 	case s.admission == handled:
-		*r = storedResult(s.item)
+		*r = s.e.storedResult(s.item)
 	case s.admission == crashing:
 		*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDeadLetter}, Err: errCrashes}
 	case r.succeeded():

@@ -54,22 +54,25 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	if !s.stored() {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
+	cause := s.decision.outage
+	past.OverQuota = cause.quota
 	outgoing := make([]stored.Outgoing, len(unsent))
 	for i := range unsent {
 		p := &unsent[i]
 		outgoing[i] = stored.NewOutgoing(p.To.Endpoint, new(p.Frame(s.item.Delivery().Carry)))
 		outgoing[i].Chosen, outgoing[i].Tries = !p.Fixed, p.Tries
+		past.InFlight = past.InFlight || p.Tries.Flight != 0
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
-	cause := s.decision.outage
-	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // the entry is due at once, to await any receipt that is in flight
+	if cause.to.Endpoint == "" {
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // cloned, because its buffer is reused
-	if failing {
+	if cause.blame != fate.BlameDependency {
 		past.Due = time.Now().Add(plainRetry)
-		s.e.backlogs.add(past.Awaits, s.stored())
+		if !cause.quota { // a backlog stops reading at its limit, which would let one topic block the others
+			s.e.backlogs.add(past.Awaits, s.stored())
+		}
 	}
 	// Record the error, so that an operator sees it in the list of retries.
 	if n := len(past.History); n == 0 || past.History[n-1].Number <= past.Attempts {
@@ -86,9 +89,32 @@ func describeAwaited(to core.Destination) string {
 	return to.String()
 }
 
+// AwaitReceipts continues a delivery that was just stored with publishes in flight. It bypasses the workers,
+// because no pause, shutdown or busy handler may keep a receipt from being recorded. The caller holds the lock.
+func (e *Executor) AwaitReceipts(item *stream.Item) {
+	if e.Phase() == Closed {
+		e.Discard(item, 0, false)
+		return
+	}
+	if line := item.Line(); line != nil { // the journal blocks the key, so the settlement need not own it
+		item.OrderKey = line.Key
+	}
+	s := e.Get()
+	s.Begin(item)
+	s.Key = item.OrderKey
+	e.Lock.After(func() {
+		var result HandlerResult
+		s.Open()
+		s.Decide(&result, false)
+		if s.Settle(&result) {
+			e.Put(s)
+		}
+	})
+}
+
 // storedResult returns what is left to do for a delivery that comes from the journal after its
 // handler has succeeded. If that fails, the next attempt runs the handler.
-func storedResult(item *stream.Item) HandlerResult {
+func (e *Executor) storedResult(item *stream.Item) HandlerResult {
 	outgoing, err := item.Past.Publishes.Decode(item.Delivery().Carry)
 	if err != nil {
 		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
@@ -107,7 +133,7 @@ func storedResult(item *stream.Item) HandlerResult {
 			publishes[i].Schedule = &frame.Schedule{At: due}
 		}
 	}
-	return HandlerResult{Outcome: plainAck, Publishes: publishes}
+	return HandlerResult{Outcome: plainAck, Publishes: publishes, Failed: e.o.PublishFailed}
 }
 
 // NearDeliveryLimit reports whether a delivery that has to wait must be republished to its queue, before

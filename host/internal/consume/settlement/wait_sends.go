@@ -28,7 +28,9 @@ type sends struct {
 	began time.Time
 	// inOutage is what happens to the delivery if a destination fails.
 	inOutage fate.Fate
-	queued   atomic.Bool // sendAll has finished queueing the publishes
+	queued   atomic.Bool // sendAll has finished
+	// behind is set while the publishes are kept from their windows, until the last stored ones have gone there.
+	behind atomic.Pointer[line]
 
 	state sendsState // guarded by the subscription's lock
 
@@ -75,10 +77,21 @@ func sendAll(s *Settlement) {
 	for i := range publishes {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
-	if ok && d.inOutage.Urgent && d.mustTransfer(d.outage()) {
-		e.outages.check() // transfer earlier deliveries first, to keep their order
-		transfer{s}.start(publishes)
-		return
+	if d.inOutage.Urgent || e.o.DropsOverflow {
+		e.outages.ordering.Lock()
+		defer e.outages.ordering.Unlock()
+	}
+	var behind *line
+	if ok && d.inOutage.Urgent {
+		behind = e.outages.congestion.reviewFor(d)
+		if d.mustTransfer(d.outage()) {
+			e.outages.check() // transfer earlier deliveries first, to keep their order
+			transfer{s}.start(publishes)
+			return
+		}
+	}
+	if s.stored() {
+		s.item.Local.MarkSent()
 	}
 	probes := ok && s.stored() && d.outage().blame == fate.BlameDestination
 	e.Lock.Lock()
@@ -88,7 +101,7 @@ func sendAll(s *Settlement) {
 	switch {
 	case !ok:
 		s.waiter.end()
-	case probes:
+	case probes, behind != nil:
 		e.outages.checkIn(probeCheck)
 	case d.inOutage.Refuge != fate.None || s.Probe != 0:
 		e.outages.start()
@@ -103,13 +116,22 @@ func sendAll(s *Settlement) {
 		d.complete()
 		return
 	}
-	for i := range d.all {
-		d.all[i].More = more
-		d.all[i].window.Send(&d.all[i].Item)
+	if behind != nil {
+		d.behind.Store(behind)
+	} else {
+		d.send(more)
 	}
 	d.queued.Store(true)
 	if release {
 		d.stopWaiting(returns)
+	}
+}
+
+// send hands the publishes to their windows. more means that further ones follow soon.
+func (d *sends) send(more bool) {
+	for i := range d.all {
+		d.all[i].More = more
+		d.all[i].window.Send(&d.all[i].Item)
 	}
 }
 
@@ -210,7 +232,7 @@ func (d *sends) stopWaiting(stuckToo bool) {
 	d.mu.Lock()
 	d.stopped = true
 	d.mu.Unlock()
-	stuck := false
+	stuck := d.behind.Load() != nil
 	for i := range d.all {
 		stuck = d.all[i].window.StopWaiting(&d.all[i].Item) || stuck
 	}
@@ -238,18 +260,41 @@ func (d *sends) abandon() {
 	ending{d.s}.finish()
 }
 
-// cancel withdraws unsent publishes and stops waiting for the others.
+// cancel withdraws unsent publishes and stops waiting for the others. It goes backward, because each withdrawal
+// makes room in the window for a later publish.
 func (d *sends) cancel() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stopped = true
-	for i := range d.all {
+	toJournal := d.s.stored() || d.state == sendsTransferring && d.inOutage.Refuge == fate.WaitInJournal
+	var record func()
+	if d.s.stored() {
+		record = d.recorder()
+	}
+	for i := len(d.all) - 1; i >= 0; i-- {
 		switch one := &d.all[i]; {
 		case one.answered:
-		case d.state == sendsTransferring && d.inOutage.Refuge == fate.WaitInJournal:
-			one.answered, one.receipt = true, one.window.Leave(&one.Item)
+		case toJournal:
+			one.answered, one.receipt = true, one.window.Leave(&one.Item, record)
 		default:
 			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))
+		}
+	}
+}
+
+// recorder returns the function for publish.Window.Leave. It removes the delivery's journal entry once it was
+// called for every unconfirmed publish. The caller holds d.mu.
+func (d *sends) recorder() func() {
+	queue, id := d.s.e.o.Local, d.s.item.Local.ID
+	unconfirmed := new(atomic.Int64)
+	for i := range d.all {
+		if !d.all[i].confirmed() {
+			unconfirmed.Add(1)
+		}
+	}
+	return func() {
+		if unconfirmed.Add(-1) == 0 {
+			queue.Remove(id)
 		}
 	}
 }

@@ -18,6 +18,7 @@ const (
 	outageCheck   = time.Second
 	overflowCheck = 250 * time.Millisecond // for a source that drops messages when it is full
 	// probeCheck is short, so that a refused probe soon returns to the journal, where an operator can cancel it.
+	// It also applies while new publishes wait in memory for stored ones.
 	probeCheck = 20 * time.Millisecond
 )
 
@@ -25,15 +26,15 @@ const (
 // back to their queue, in order of arrival. The subscription's lock guards it.
 //
 // That includes deliveries with a publish in flight. Left unacked, they would block their keys and fill the
-// source's window.
+// source's window. Their entries are stored claimed, and Executor.AwaitReceipts continues them.
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm
 	due        time.Time // when the next check runs, or zero
 	congestion congestion
-	// transferring is held until the deliveries of a check are queued for the journal, so that a newer one
-	// cannot get there first. It is taken before the subscription's lock.
-	transferring sync.Mutex
+	// ordering is held while publishes go to their windows or to the journal, so that a newer one cannot get
+	// there first. It is taken before the subscription's lock, and only if the source cannot wait.
+	ordering sync.Mutex
 }
 
 // start schedules a check, unless one is already scheduled. The lock is held.
@@ -57,18 +58,21 @@ func (w *outageWatch) checkIn(d time.Duration) {
 
 func (w *outageWatch) onAlarm() {
 	e := w.e
-	w.transferring.Lock()
-	defer w.transferring.Unlock()
+	w.ordering.Lock()
+	defer w.ordering.Unlock()
+	congested, closing := w.congestion.update()
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	probing := w.endStuckProbe()
-	w.congestion.update(e)
 	waiting := w.transferOverdue(true) || probing
 	e.backlogs.review()
 	w.due = time.Time{}
-	if waiting {
+	switch {
+	case closing && waiting:
+		w.checkIn(probeCheck)
+	case waiting:
 		w.start()
-	} else if len(e.backlogs.all) > 0 && e.Phase() == Running {
+	case (congested || len(e.backlogs.all) > 0) && e.Phase() == Running:
 		w.checkIn(outageCheck)
 	}
 }
@@ -89,10 +93,8 @@ func (w *outageWatch) endStuckProbe() (waiting bool) {
 	return waiting
 }
 
-// check transfers the overdue deliveries of the source now. The caller does not hold the lock.
+// check transfers the overdue deliveries of the source now. The caller holds w.ordering, but not the lock.
 func (w *outageWatch) check() {
-	w.transferring.Lock()
-	defer w.transferring.Unlock()
 	w.e.Lock.Lock()
 	defer w.e.Lock.Unlock()
 	w.transferOverdue(false)
@@ -106,22 +108,43 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 			waiting = true
 			switch {
 			case !d.queued.Load(), !storedToo && s.stored():
-			case d.state == sendsReassigned: // a publish was in flight at the reassignment, and may be stuck by now
+			case d.awaitsLastReceipts(): // the link may be stuck by now
 				d.release()
 			case d.mustTransfer(d.outage()):
 				overdue = append(overdue, d)
 			}
 		}
 	}
-	slices.SortFunc(overdue, func(a, b *sends) int { return cmp.Compare(a.s.run.id, b.s.run.id) })
+	sortByArrival(overdue)
+	// Withdraw the newest publishes first. Otherwise a receipt could admit one while an older one is withdrawn.
+	for _, d := range slices.Backward(overdue) {
+		if d.inOutage.Urgent {
+			d.s.waiter.end()
+			w.e.Lock.After(d.cancel)
+		} else if d.s.stored() {
+			d.release()
+		}
+	}
 	for _, d := range overdue {
 		if d.inOutage.Urgent {
-			d.endNow()
-		} else { // let the publish in flight finish, or it could be sent twice
+			w.e.Lock.After(d.complete)
+		} else if !d.s.stored() { // let the publish in flight finish, or it could be sent twice
 			w.e.Lock.After(func() { d.stopWaiting(true) })
 		}
 	}
 	return waiting
+}
+
+func sortByArrival(all []*sends) {
+	slices.SortFunc(all, func(a, b *sends) int { return cmp.Compare(a.s.run.id, b.s.run.id) })
+}
+
+// awaitsLastReceipts reports whether the delivery is about to go back to its source, and only waits for its
+// publishes in flight. Giving up on those while the link works would repeat them. The lock is held.
+func (d *sends) awaitsLastReceipts() bool {
+	s := d.s
+	shutdown := s.e.Phase() >= Draining && s.item.Returns()
+	return d.state == sendsReassigned || shutdown && d.outage().blame == fate.BlameDependency
 }
 
 // MarkRefused calls stream.Item.MarkWaiting for the deliveries that stay in memory until a failing
@@ -150,7 +173,10 @@ func (d *sends) mustTransfer(o outage) bool {
 	if d.queued.Load() { // time spent waiting for a slow link counts like an outage
 		o.since = clock.Earliest(o.since, d.began)
 	}
-	o.since = clock.Earliest(o.since, s.e.outages.congestion.current()[o.to])
+	l := s.e.outages.congestion.lineOf(d)
+	if l != nil && !l.closing && o.blame == fate.BlameDependency {
+		o.to, o.since = l.to, clock.Earliest(o.since, l.since)
+	}
 	if o.since.IsZero() {
 		return false
 	}
@@ -159,6 +185,10 @@ func (d *sends) mustTransfer(o outage) bool {
 		return false
 	}
 	d.state, s.decision.fate, s.decision.outage = sendsTransferring, f, o
+	if l != nil && l.to == o.to && !s.stored() {
+		l.used = true
+		s.e.outages.congestion.extend(l, d)
+	}
 	return true
 }
 

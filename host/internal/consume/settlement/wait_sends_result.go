@@ -3,9 +3,12 @@
 package settlement
 
 import (
+	"slices"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -35,7 +38,8 @@ func (d *sends) fail(unsent []int, outage bool) {
 	first := &d.all[unsent[0]]
 	// Once the broker has taken the message back, an outage does not count as a failure for any kind of publish.
 	takenBack := s.item.Void() == core.VoidReturns && first.window != nil && first.window.Blame(first.receipt) != publish.BlameMessage
-	if !outage && !takenBack {
+	overQuota := !outage && d.overQuota(unsent)
+	if !outage && !overQuota && !takenBack {
 		s.noteLastAttempt(true)
 	}
 	s.e.Lock.Lock()
@@ -43,9 +47,15 @@ func (d *sends) fail(unsent []int, outage bool) {
 	s.e.Lock.Unlock()
 	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
 	switch {
-	case cutShort, takenBack, outage && (s.leaving() || state == sendsReassigned):
-		s.decision.outage = noPublishOutage
+	case cutShort, takenBack, (outage || overQuota) && (s.leaving() || state == sendsReassigned):
+		if state != sendsTransferring {
+			s.decision.outage = noPublishOutage
+		}
 		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
+	case overQuota:
+		first.window.LogFailure(first.to.Name)
+		s.decision.outage = d.quotaOutage(first.to)
+		s.decision.fate = d.fateOf(s.decision.outage.describe(fate.Case{}))
 	case !outage || state != sendsTransferring:
 		s.decision.fate = fate.Fate{}
 	}
@@ -65,6 +75,28 @@ func (d *sends) fail(unsent []int, outage bool) {
 		s.decision.fate, _ = s.fateOfResult(&r.result, false)
 		s.execute()
 	}
+}
+
+// overQuota reports whether full quotas have refused all the given publishes, and the journal can keep them. Unlike
+// a missing or forbidden topic, a full one exists, so it is worth waiting for even if the message chose it.
+func (d *sends) overQuota(unsent []int) bool {
+	return d.inOutage.Refuge == fate.WaitInJournal && !slices.ContainsFunc(unsent, func(i int) bool {
+		one := &d.all[i]
+		return !one.transferable || one.receipt.Fault == nil || one.receipt.Fault.Code != core.FaultExhausted
+	})
+}
+
+// quotaOutage returns what the delivery waits for after a full quota has refused its publish to a chosen topic.
+//
+// A quota often covers the whole connection, so the refused messages of all topics wait as one group. If a topic
+// refuses that group's probe, the quota may be its own. Its messages then wait separately, or they would block the others.
+func (d *sends) quotaOutage(to core.Destination) outage {
+	s := d.s
+	stats := s.e.o.Local.Stats()
+	if apart := s.stored() && s.item.Local.Probe || local.Awaiting(&stats, to) > 0; !apart {
+		to.Name = ""
+	}
+	return outage{blame: fate.BlameDestination, to: to, quota: true}
 }
 
 // leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or unconfirmed

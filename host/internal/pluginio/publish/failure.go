@@ -48,7 +48,8 @@ type Wait struct {
 	// Refusing is when the destination stopped accepting publishes. Unlike Since, it is reset by each
 	// accepted publish.
 	Refusing time.Time
-	Silent   bool // the destination does not answer
+	Accepted time.Time // when the destination last accepted a publish, if it has failed recently
+	Silent   bool      // the destination does not answer
 }
 
 // WaitFor returns why publishes to the named destination wait. fixed means that the name does not depend on
@@ -65,6 +66,7 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 		} else if fixed && d.deferring() {
 			wait.Since = d.refusingSince
 		}
+		wait.Accepted = d.acceptedAt
 	}
 	if w.interrupted() {
 		wait.Since, wait.Down = clock.Earliest(wait.Since, w.outage.began), true
@@ -74,6 +76,15 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 
 // FailingSince returns when publishes to a fixed destination began to wait, or zero.
 func (w *Window) FailingSince(name string) time.Time { return w.WaitFor(name, true).Since }
+
+// LogFailure logs that messages wait outside the window for the named destination, if that is failing.
+func (w *Window) LogFailure(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if d := w.destinations[name]; d != nil && d.fault != nil {
+		w.logFailure(d)
+	}
+}
 
 // Cause returns why the named destination is failing, or nil.
 func (w *Window) Cause(name string) error {

@@ -15,8 +15,12 @@ const maxFlights = 1 << 16
 
 // flight is a publish that was in flight when its message was stored in the journal. A plugin cannot
 // cancel a publish, so the stored message uses this publish's receipt instead of being sent again.
+//
+// On a working link the entry is stored claimed, and joins its flight at once. On a stuck link the entry is
+// released, so that another replica or an operator can take it, and only the flight remembers a late receipt.
 type flight struct {
-	joined *Item // the stored message, while it waits for the receipt
+	joined *Item  // the stored message, while it waits for the receipt
+	record func() // notes in the journal that the publish is confirmed; nil until the entry is released
 
 	answered  bool
 	receipt   frame.Receipt
@@ -26,7 +30,9 @@ type flight struct {
 
 // Leave is like Cancel, for a message that is about to be stored in the journal. If p is in flight, Leave
 // sets p.Tries.Flight. It returns p's receipt if that has just arrived, and otherwise a timeout receipt.
-func (w *Window) Leave(p *Item) frame.Receipt {
+//
+// Drain calls record, unless it is nil, if p was confirmed and the stored message has not come back for the receipt.
+func (w *Window) Leave(p *Item, record func()) frame.Receipt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.stage == stageDone {
@@ -34,6 +40,9 @@ func (w *Window) Leave(p *Item) frame.Receipt {
 	}
 	if p.stage == stageSending || p.stage == stageEarly || p.stage == stageSent {
 		w.startFlight(p)
+	}
+	if f := w.flights[p.Tries.Flight]; f != nil {
+		f.record = record
 	}
 	return TimeoutReceipt(w.cancel(p))
 }
@@ -43,6 +52,18 @@ func (w *Window) Tries(p *Item) stored.Tries {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return p.Tries
+}
+
+// recordFlights records the confirmations that would otherwise end with this process.
+func (w *Window) recordFlights() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range w.flights {
+		if f.record != nil && f.answered && f.receipt.Status == frame.ReceiptConfirmed {
+			w.mu.After(f.record)
+			f.record = nil
+		}
+	}
 }
 
 // The remaining methods need the lock.

@@ -18,6 +18,7 @@ type refusals struct {
 	fault         *core.Fault // the fault of the last refusal; nil once a message is accepted
 	firstRefused  time.Time   // the first refusal since the last accepted message; only valid with fault
 	refusingSince time.Time   // like firstRefused, but kept until the deferred publishes are all sent
+	acceptedAt    time.Time   // when a message was last accepted; zero if none was since the first refusal
 	refusedID     string      // the ID of the message that blocks the others, in case it is the cause
 	deferred      queue       // the waiting publishes, in the order of Send
 	probe         *Item       // the deferred publish that is in flight
@@ -68,6 +69,7 @@ func (w *Window) accept(d *destination, p *Item) {
 	}
 	w.turns.cancel(d.turn)
 	d.fault, d.refusedID, d.turn, d.mayTry = nil, "", nil, false
+	d.acceptedAt = time.Now()
 	d.delays.Reset()
 }
 

@@ -5,6 +5,7 @@ package stream
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -17,6 +18,8 @@ import (
 // replayed dead letter. Plugin crashes and seeks do not affect it.
 type Local struct {
 	Delivery frame.Delivery
+	// ID identifies the journal entry of a local retry.
+	ID string
 	// Past is nil for a dead letter. A failed attempt updates it.
 	Past *Past
 	// Line links the delivery to the other retries of its ordering key. It is nil unless key order is kept.
@@ -29,6 +32,12 @@ type Local struct {
 	LeasedUntil func() time.Time
 	// Recovered means that the replica that last claimed the entry has crashed.
 	Recovered bool
+	// InFlight means that the entry was claimed as it was stored, because this host awaits receipts for it.
+	InFlight bool
+	// Probe means that the entry is tried alone, after an earlier one had to wait again for the same destination.
+	Probe bool
+	// Unsent, if set, counts the delivery until MarkSent is called.
+	Unsent *atomic.Int64
 	// Identity is the identity of a dead letter's original delivery, if that was stored.
 	Identity []byte
 	// MessageID is the ID that a dead letter is stored under. Editing the letter does not change it.
@@ -40,6 +49,14 @@ type Local struct {
 	// Letter is the dead letter that replaces a local retry. For a replayed dead letter it has
 	// only the Error and Details of this attempt, if that failed.
 	Letter *dlq.Letter
+}
+
+// MarkSent notes that the delivery's publishes have gone to their publish windows, or never will.
+func (l *Local) MarkSent() {
+	if l.Unsent != nil {
+		l.Unsent.Add(-1)
+		l.Unsent = nil
+	}
 }
 
 // Past is the state that a local retry carries from its failed attempts to the next attempt.
@@ -55,6 +72,10 @@ type Past struct {
 	Due time.Time
 	// Awaits is the destination that the journal entry about to be written will wait for.
 	Awaits core.Destination
+	// InFlight means that one of Publishes awaits its receipt, so a new entry must be stored claimed.
+	InFlight bool
+	// OverQuota means that a full quota has refused one of Publishes.
+	OverQuota bool
 }
 
 // Handled reports whether the delivery comes from the journal after its handler has succeeded.

@@ -87,6 +87,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	for _, g := range groups {
 		c, ok := q.sizeClaim(g, sharing, queued, waiting, now)
 		if !ok {
+			q.noteClaimed(g, false)
 			starved, wait = true, min(wait, readAhead)
 			continue
 		}
@@ -144,10 +145,25 @@ func (q *Queue) claim(ctx context.Context, c localretry.Claim, g *waitGroup) (in
 	if err != nil {
 		return 0, err
 	}
+	var size int64
+	for i := range entries {
+		size += int64(entries[i].Message.Size())
+		entries[i].Claimed = false // a journal may return the field as it was added
+	}
 	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, g) {
 		return 0, q.f.releaseLate(runnable)
 	}
+	q.noteClaimed(g, len(entries) < c.Messages && size < c.Bytes)
 	return len(entries), nil
+}
+
+// noteClaimed records whether all the entries of a group are claimed. g may be nil.
+func (q *Queue) noteClaimed(g *waitGroup, all bool) {
+	if g != nil {
+		q.f.mu.Lock()
+		defer q.f.mu.Unlock()
+		g.caughtUp, g.unclaimed = all, !all
+	}
 }
 
 // joinKeys stores each delayed message again as the newest entry of its key, now that it is due. It
@@ -183,10 +199,11 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGr
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}
 		q.bytes += int64(e.Message.Size())
-		l.LeasedUntil, l.Recovered = leasedUntil, e.Recovered
+		l.LeasedUntil, l.Recovered, l.InFlight = leasedUntil, e.Recovered, e.Claimed
 		l.Delivery, l.Past = restore(e)
-		g.noteClaim(e, l.Past)
+		g.noteClaim(e, l)
 		l.Done = func() { q.settle(e, l, g) }
+		l.ID = e.ID
 		if e.OrderKey != "" && q.keepOrder {
 			l.Follower = lines[e.OrderKey] != nil
 			if !l.Follower {
@@ -212,7 +229,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	delete(q.claimed, e.ID)
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
-	g.noteResult(e, &w, now)
+	w.joins = q.group(w.entry.Awaits)
+	g.noteResult(e, l, &w, now)
 	switch {
 	case l.Line == nil:
 	// The key's later entries may run at once only after an ack. After any other result they wait for the

@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -23,7 +24,9 @@ type write struct {
 	done          func(error) // receives the result; nil unless a delivery waits for it
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
 	check         *OwnerCheck // confirms that this replica still owns the message; nil if not needed
+	joins         *waitGroup  // the group that the write puts its entry in, or nil
 	repeated      bool        // a commit of this write has failed, but may have taken effect
+	claimed       bool        // the journal has claimed the entry that this write adds
 	finished      bool        // the entry that this write adds has already run and been removed
 }
 
@@ -54,6 +57,9 @@ func (w write) finish(err error) {
 // enqueue queues a write. The caller holds the lock.
 func (f *Feeder) enqueue(w write) {
 	f.writer.Add(w)
+	if w.joins != nil {
+		w.joins.writing++
+	}
 	if w.done != nil && !w.canWait {
 		f.writer.Wake()
 	} else {
@@ -65,11 +71,12 @@ func (f *Feeder) enqueue(w write) {
 func (f *Feeder) apply(ctx context.Context, writes []write) error {
 	markFinished(writes)
 	var b localretry.Batch
+	var adds []*write // the write of each entry in b.Add
 	for i := range writes {
 		switch w := &writes[i]; w.op {
 		case opAdd:
 			if !w.finished {
-				b.Add = append(b.Add, w.entry)
+				b.Add, adds = append(b.Add, w.entry), append(adds, w)
 			}
 		case opReschedule:
 			b.Reschedule = append(b.Reschedule, w.entry)
@@ -79,13 +86,14 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			b.Remove = append(b.Remove, w.entry.ID)
 		case opReplace:
 			b.Remove = append(b.Remove, w.entry.ID)
-			b.Add = append(b.Add, w.entry)
+			b.Add, adds = append(b.Add, w.entry), append(adds, w)
 		case opDeadLetter:
 			b.DeadLetters = append(b.DeadLetters, *w.letter)
 		}
 	}
 	ctx, cancel := f.commitContext(ctx, writes)
 	defer cancel()
+	lease := f.lease()
 	if err := f.store.WriteLocal(ctx, b); err != nil {
 		if errors.Is(context.Cause(ctx), batch.ErrWithdrawn) {
 			return batch.ErrRepeat
@@ -93,26 +101,51 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		for i := range writes {
 			w := &writes[i]
 			w.repeated = true
+			w.entry.Claimed = false // an ordinary claim may take the entry before the write is repeated
 			if w.blocks != "" && f.shared == nil {
 				w.queue.undercounted = true
 			}
 		}
 		return err
 	}
+	f.injectClaimed(b.Add, adds, lease) // inject before finishing the writes, or a shutdown could find the subscription idle
 	f.mu.Lock()
 	f.staleStats = true
 	for i := range writes {
-		if w := &writes[i]; w.frees != "" && !w.queue.undercounted {
-			w.queue.keys.add(w.frees, -1)
-		} else if w.op == opAdd {
-			w.queue.stats.Waiting++ // count it now, or the host would look idle until the stats are read
-		}
+		writes[i].noteCommit()
 	}
 	f.mu.Unlock()
 	for i := range writes {
 		writes[i].finish(nil)
 	}
 	return nil
+}
+
+// injectClaimed passes the added entries that the journal has claimed back to their subscriptions.
+func (f *Feeder) injectClaimed(added []localretry.Entry, writes []*write, lease shared.Lease) {
+	for i, w := range writes {
+		if !w.entry.Claimed || added[i].ID == "" {
+			continue
+		}
+		entry := []localretry.Entry{added[i]} // a copy, so that the batch's other entries are not retained
+		w.claimed = true
+		if !w.queue.inject(entry, lease, w.joins) {
+			_ = f.releaseLate(entry) // if this fails, the claim ends with the process
+		}
+	}
+}
+
+// noteCommit updates the queue's counts after a commit. The caller holds the lock.
+func (w *write) noteCommit() {
+	if w.frees != "" && !w.queue.undercounted {
+		w.queue.keys.add(w.frees, -1)
+	} else if w.op == opAdd {
+		w.queue.stats.Waiting++ // count it now, or the host would look idle until the stats are read
+	}
+	if g := w.joins; g != nil {
+		g.writing--
+		g.unclaimed = g.unclaimed || !w.claimed
+	}
 }
 
 // markFinished finds the repeated writes that would add an entry again after its removal. That

@@ -77,6 +77,9 @@ func (f *Feeder) skip(w write) bool {
 	if !w.check.withdrawn && !q.disowned {
 		return false
 	}
+	if w.joins != nil {
+		w.joins.writing--
+	}
 	done := w.done
 	f.mu.After(func() { done(batch.ErrWithdrawn) })
 	return true

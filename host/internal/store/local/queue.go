@@ -26,7 +26,6 @@ type Queue struct {
 	letterReservesKey bool // a stored dead letter keeps its key blocked
 
 	// Only the feeder's goroutine uses these fields.
-	groups                    map[core.Destination]*waitGroup
 	nextClaim, nextCorrection time.Time
 	busy                      bool // the latest round claimed at least busyPace entries
 	// claimFailed makes the next round claim even if nothing is due. Another replica whose claim also hangs
@@ -40,6 +39,7 @@ type Queue struct {
 	// Guarded by the feeder's lock.
 	keys    keyCounts
 	stats   localretry.Stats
+	groups  map[core.Destination]*waitGroup
 	claimed map[string]struct{} // the IDs of the claimed entries that are not yet settled
 	lookups lookups
 	bytes   int64 // the total size of the claimed messages
@@ -71,6 +71,8 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool, m
 // Add stores an entry. Entries are stored in the order of the calls. Add calls done once, on any
 // goroutine, when the entry is durable or when shutdown has refused it. If canWait is set, the
 // write waits briefly so that others can share its commit. check may be nil.
+//
+// If e.Claimed is set and the journal obliges, the entry goes back to the subscription before done is called.
 func (q *Queue) Add(e localretry.Entry, canWait bool, check *OwnerCheck, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)
@@ -83,6 +85,12 @@ func (q *Queue) AddDeadLetter(l dlq.Letter, key string, check *OwnerCheck, done 
 	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, check: check, done: done})
 }
 
+// Remove deletes an entry whose delivery has already ended, unless another replica has claimed it. It is only
+// for shutdown, because the entry's ordering key stays blocked.
+func (q *Queue) Remove(id string) {
+	q.add(write{op: opRemove, entry: localretry.Entry{ID: id}})
+}
+
 func (q *Queue) add(w write) {
 	w.queue = q
 	q.f.mu.Lock()
@@ -92,6 +100,7 @@ func (q *Queue) add(w write) {
 	} else if w.blocks != "" {
 		q.lookups.noteAdd(w.blocks)
 	}
+	w.joins = q.group(w.entry.Awaits)
 	q.f.enqueue(w)
 }
 

@@ -69,7 +69,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 		}
 	}
 	for _, q := range f.queues {
-		q.forgetGroups()
+		q.updateGroups()
 	}
 	return stats, nil
 }

@@ -3,8 +3,10 @@
 package local
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -14,9 +16,25 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// probePatience is how long a group waits for results from its claimed entries before it doubles its
-// limit anyway. Until then the probe runs alone, in case it breaks the connection.
-const probePatience = 10 * time.Second
+const (
+	// probePatience is how long a group waits for results from its claimed entries before it doubles its
+	// limit anyway. Until then the probe runs alone, in case it breaks the connection.
+	probePatience = 10 * time.Second
+	// probeSpacing limits a subscription to 25 probes a second, however many destinations fail.
+	probeSpacing = 40 * time.Millisecond
+	// quotaDelay is the least time from a full quota's refusal to the next probe. Most quotas count per second.
+	quotaDelay = time.Second
+)
+
+// Unsent says how many of the entries that wait for a destination have yet to reach its publish window.
+type Unsent uint8
+
+// The values of Unsent.
+const (
+	NoneUnsent Unsent = iota
+	FewUnsent         // the claims keep up, so only the latest entries are left
+	ManyUnsent
+)
 
 // waitGroup paces the claims of the entries that wait for one destination. It starts with the oldest
 // entry alone, as a probe. Each entry that leaves the group admits two more, and an entry that has to wait
@@ -24,10 +42,17 @@ const probePatience = 10 * time.Second
 type waitGroup struct {
 	awaits core.Destination
 	usage
-	failing  bool      // the destination is failing
-	limit    int       // the most entries that may be claimed at once
-	grown    time.Time // when the limit last changed
-	returned time.Time // when an entry last had to wait again
+	failing  bool          // the destination is failing
+	limit    int           // the most entries that may be claimed at once
+	grown    time.Time     // when the limit last changed
+	returned time.Time     // when an entry last had to wait again
+	rest     time.Duration // the least time from then to the next probe
+
+	// An entry passes through these three on its way to the publish window.
+	writing   int          // queued writes that put an entry in the group
+	unclaimed bool         // the journal has an entry to claim
+	unsent    atomic.Int64 // claimed entries that wait for a worker
+	caughtUp  bool         // the latest claim, or the stats, left no entry to claim
 }
 
 // usage is a number of claimed entries, with the total size of their messages.
@@ -36,29 +61,58 @@ type usage struct {
 	bytes   int64
 }
 
+// Unsent reports whether a new publish to a destination would overtake stored ones.
+func (q *Queue) Unsent(to core.Destination) Unsent {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	switch g := q.groups[to]; {
+	case g == nil, g.writing == 0 && !g.unclaimed && g.unsent.Load() == 0:
+		return NoneUnsent
+	case g.caughtUp:
+		return FewUnsent
+	}
+	return ManyUnsent
+}
+
+// group returns the group of a destination, or nil for the zero Destination. The caller holds the lock.
+func (q *Queue) group(to core.Destination) *waitGroup {
+	if !to.IsZero() && q.groups[to] == nil {
+		q.groups[to] = &waitGroup{awaits: to, limit: 1}
+	}
+	return q.groups[to]
+}
+
 // noteClaim counts a claimed entry. g may be nil.
-func (g *waitGroup) noteClaim(e *localretry.Entry, past *stream.Past) {
+func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if g == nil {
 		return
 	}
 	g.entries++
 	g.bytes += int64(e.Message.Size())
-	if !g.failing && past.Publishes.InFlight() { // the entry only waits for an earlier publish's receipt, so allow another claim
+	g.unsent.Add(1)
+	l.Unsent = &g.unsent
+	if l.InFlight { // the entry only waits for its receipt, so allow another claim
 		g.grow(1, time.Now())
 	}
+	l.Probe = g.limit == 1 && !g.returned.IsZero()
 }
 
 // noteResult ends the claim of an entry, and adjusts the limit to its result. g may be nil.
-func (g *waitGroup) noteResult(e *localretry.Entry, w *write, now time.Time) {
+func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, now time.Time) {
 	if g == nil {
 		return
 	}
 	g.entries--
 	g.bytes -= int64(e.Message.Size())
+	l.MarkSent()
 	switch {
 	case w.op == opRelease:
-	case w.op == opReschedule && w.entry.Awaits == g.awaits:
-		g.limit, g.returned = 1, now
+		w.joins = g
+	case w.joins == g:
+		g.limit, g.returned, g.rest = 1, now, 0
+		if l.Past.OverQuota {
+			g.rest = quotaDelay
+		}
 	default:
 		g.grow(1, now)
 	}
@@ -93,21 +147,23 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 	case now.Sub(g.grown) >= probePatience:
 		g.grow(g.limit, now)
 	}
-	return g.returned.Add(probeDelay)
+	return g.returned.Add(max(probeDelay, g.rest))
 }
 
 // dueGroups returns the destinations whose waiting entries may be claimed now, and when the next other one is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
 	// Iterate backward, so that a topic's own group precedes its endpoint's group, which has the topic's newer entries.
-	for _, w := range slices.Backward(stored.Waits(*s)) {
+	waits := stored.Waits(*s)
+	for _, w := range slices.Backward(waits) {
 		if !w.Ready {
 			continue
 		}
-		if q.groups[w.Awaits] == nil {
-			q.groups[w.Awaits] = &waitGroup{awaits: w.Awaits, limit: 1}
+		probeDelay := q.Target.ProbeDelay(w.Awaits)
+		if probeDelay > 0 {
+			probeDelay = max(probeDelay, time.Duration(len(waits))*probeSpacing)
 		}
-		g, probeDelay := q.groups[w.Awaits], q.Target.ProbeDelay(w.Awaits)
 		q.f.mu.Lock()
+		g := q.group(w.Awaits)
 		at := g.due(probeDelay, now)
 		q.f.mu.Unlock()
 		if at.After(now) {
@@ -119,19 +175,28 @@ func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup,
 	return due, next
 }
 
-// forgetGroups forgets the destinations that no entry waits for. The caller holds the lock.
-func (q *Queue) forgetGroups() {
-	maps.DeleteFunc(q.groups, func(to core.Destination, _ *waitGroup) bool { return Awaiting(&q.stats, to) == 0 })
+// updateGroups applies new stats, and forgets the destinations that no entry waits for. The caller holds the lock.
+func (q *Queue) updateGroups() {
+	maps.DeleteFunc(q.groups, func(to core.Destination, g *waitGroup) bool {
+		w := waitFor(&q.stats, to)
+		g.unclaimed = w.Ready
+		g.caughtUp = g.caughtUp || !w.Ready
+		return w.Entries+g.entries+g.writing == 0
+	})
 }
 
 // Awaiting returns how many entries wait for a destination. It is 0 if the journal does not record that.
-func Awaiting(s *localretry.Stats, to core.Destination) int {
-	for _, w := range stored.Waits(*s) {
-		if w.Awaits == to {
-			return w.Entries
-		}
+func Awaiting(s *localretry.Stats, to core.Destination) int { return waitFor(s, to).Entries }
+
+func waitFor(s *localretry.Stats, to core.Destination) localretry.Wait {
+	waits := stored.Waits(*s)
+	i, found := slices.BinarySearchFunc(waits, to, func(w localretry.Wait, to core.Destination) int {
+		return cmp.Or(cmp.Compare(w.Awaits.Endpoint, to.Endpoint), cmp.Compare(w.Awaits.Name, to.Name))
+	})
+	if !found {
+		return localretry.Wait{}
 	}
-	return 0
+	return waits[i]
 }
 
 // claimable reports whether the subscription has entries that a claim returns now or later.
