@@ -22,6 +22,7 @@ var localChecks = []check{
 	{"Local/AnyBytesRoundTrip", needsLocal, checkLocalRetriesRoundTrip},
 	{"Local/EntriesAreSeparateFromCopies", needsLocal, checkLocalRetriesSeparateFromCopies},
 	{"Local/ClaimsEndWithTheirHost", needsLocal, checkLocalClaimsAfterRestart},
+	{"Local/EntryThatIsAddedClaimedIsNotClaimedAgain", needsLocal, checkAddClaimed},
 	{"Local/IDsAreNeverReused", needsLocal, checkLocalIDsNeverReused},
 	{"Local/UnknownIDsAreIgnored", needsLocal, checkUnknownLocalIDs},
 	{"Local/ConcurrentClaimsReturnEachEntryOnce", needsLocal, checkConcurrentClaims},
@@ -123,6 +124,24 @@ func checkLocalClaimsAfterRestart(s *suite) {
 	equal(s, "ClaimLocal while all due entries are claimed", must(s.local.ClaimLocal(s.ctx, c)), nil)
 	s.reopen()
 	equal(s, "ClaimLocal after a clean restart", s.claimLocal(9), before[:2])
+}
+
+func checkAddClaimed(s *suite) {
+	added := []localretry.Entry{localEntry("late", "", 2), localEntry("keyless", "k", 1), localEntry("keyed", "", 0)}
+	added[1].Claimed = true
+	added[2].Claimed, added[2].Key = true, "dedup"
+	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Add: added}))
+	var claimed, unclaimed []localretry.Entry
+	for _, e := range slices.Backward(added) {
+		if e.Claimed && e.ID != "" { // a store may decline
+			claimed = append(claimed, e)
+		} else {
+			unclaimed = append(unclaimed, e)
+		}
+	}
+	equal(s, "ClaimLocal", mapSlice(s.claimLocal(9), localName), mapSlice(unclaimed, localName))
+	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Release: mapSlice(claimed, localID)}))
+	equal(s, "ClaimLocal after releasing the IDs from WriteLocal", mapSlice(s.claimLocal(9), localName), mapSlice(claimed, localName))
 }
 
 func checkLocalIDsNeverReused(s *suite) {

@@ -56,6 +56,18 @@ func TestWaitingEntriesStayInTheirGroupAfterATakeover(t *testing.T) {
 	equal(t, claimUplink(b)[0].Recovered, true)
 }
 
+func TestEntryThatIsAddedClaimedIsKeptFromOtherReplicasUntilATakeover(t *testing.T) {
+	a, b := twoReplicas(t)
+	batch := awaitingUplink("k")
+	batch.Add[0].Claimed, batch.Add[0].Key = true, "dedup"
+	succeed(t, a.WriteLocal(t.Context(), batch))
+	wantUplinkWait(t, b, 1, false)
+	equal(t, claimUplink(b), nil)
+
+	takeOver(t, a, b)
+	equal(t, claimUplink(b)[0].ID, batch.Add[0].ID)
+}
+
 func TestDamagedEntryLeavesItsGroup(t *testing.T) {
 	j, _ := twoReplicas(t)
 	succeed(t, j.WriteLocal(t.Context(), awaitingUplink("", "")))

@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publishing_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+var errQuota = &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "quota exceeded"}
+
+// dropping is a transport whose broker drops messages when its queue is full.
+type dropping struct{ pluginapi.Transport }
+
+func (t dropping) Describe() pluginapi.Spec {
+	spec := t.Transport.Describe()
+	spec.Publishing.Drops = true
+	return spec
+}
+
+// forwarder reads a source that drops messages, and publishes each one to the topics whose one-letter
+// names follow its colon. For example, "7:ab" goes to the topics a and b.
+type forwarder struct {
+	*rig.Local
+	out    *memory.Broker
+	chosen bool // the handler chooses the topics with WithName
+}
+
+func newForwarder(t *testing.T, chosen bool) *forwarder {
+	f := &forwarder{Local: rig.NewLocal(t, hosttest.Queue(), true), out: memtest.Broker(t), chosen: chosen}
+	f.Wrap = f.Store.J
+	return f
+}
+
+func (f *forwarder) start(rules ...host.Rule) {
+	f.Service = rig.NewService(host.WithJournal(f.Wrap))
+	source := f.Broker.Plugin(f.Source)
+	source.InProcess = dropping{source.InProcess}
+	f.Sub = f.Endpoint("in", source, nil).Subscription("orders")
+	out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})
+	a, b := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b"))
+	host.Handle(f.Sub, func(_ context.Context, m *rig.RawMessage) error {
+		_, topics, _ := strings.Cut(string(m.Value), ":")
+		for _, topic := range topics {
+			p, options := a, []host.SendOption(nil)
+			if f.chosen {
+				options = append(options, host.WithName(string(topic)))
+			} else if topic == 'b' {
+				p = b
+			}
+			if err := p.PublishWith(m, m.Value, options...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, append(rules, host.MaxAttempts(2), host.StoreDeadLetters(), host.Publishes(a, b))...)
+	f.Launch(f.T)
+	synctest.Wait()
+}
+
+func (f *forwarder) published(topic string) (payloads []string) {
+	for _, m := range f.out.Published(topic) {
+		payloads = append(payloads, string(m.Payload))
+	}
+	return payloads
+}
+
+// backlog stores messages in the journal during an outage, which then ends.
+func (f *forwarder) backlog(payloads []string) {
+	f.out.Down()
+	f.After(2 * time.Second)
+	f.Send(payloads...)
+	f.After(10 * time.Second)
+	f.Expect(fmt.Sprint(len(payloads)), f.Health().Waiting)
+	f.out.Up()
+}
+
+// addressed returns n numbered payloads that take turns among the given topics.
+func addressed(n int, topics ...string) (payloads []string) {
+	for i := range n {
+		payloads = append(payloads, fmt.Sprint(i, ":", topics[i%len(topics)]))
+	}
+	return payloads
+}
+
+// unclaiming is a journal that declines to claim entries as it adds them.
+type unclaiming struct{ *journal.Journal }
+
+func (j unclaiming) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	for i := range b.Add {
+		b.Add[i].Claimed = false
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
+
+func TestPublishInFlightIsSentOnceWithAJournalThatCannotAddItClaimed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.Wrap = unclaiming{f.Store.J}
+		f.start()
+		answer := f.out.HoldReceipts("a")
+		f.Send(addressed(3, "a")...)
+		f.After(3 * time.Second)
+		f.Expect("3", f.Acked())
+		answer()
+		f.After(2 * time.Second)
+		f.Expect("[0:a 1:a 2:a] 0", f.published("a"), f.Health().Waiting)
+	})
+}
+
+func TestPauseDoesNotKeepAReceiptFromBeingRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		answer := f.out.HoldReceipts("a")
+		f.Send("0:a")
+		f.Sub.Pause()
+		f.After(3 * time.Second)
+		f.Expect("1", f.Health().Waiting)
+		answer()
+		f.After(time.Second)
+		f.Expect("0", f.Health().Waiting)
+	})
+}
+
+func TestShutdownRecordsAReceiptThatCameAfterTheLinkWasStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		answerA, answerB := f.out.HoldReceipts("a"), f.out.HoldReceipts("b")
+		f.Send("0:a", "1:ab")
+		f.After(15 * time.Second)
+		f.Sub.Pause() // so that the entries are not claimed again
+		answerA()
+		f.Stop()
+		f.After(time.Second)
+		answerB()
+		f.Expect("<nil>", f.Result(t))
+
+		f.start()
+		f.After(time.Minute)
+		f.Expect("[0:a 1:ab] [1:ab] 0", f.published("a"), f.published("b"), f.Health().Waiting)
+	})
+}
+
+func TestSlowTopicKeepsTheOrderOfItsMessagesOtherTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		answer := f.out.HoldReceipts("a")
+		f.Send("0:a")
+		f.After(2 * time.Second)
+		f.Send("1:b")
+		f.Expect("[1:b]", f.published("b")) // no stored message has this topic yet
+		f.Send("2:a", "3:a", "4:ab", "5:b")
+		f.After(time.Second)
+		answer()
+		f.After(time.Second)
+		f.Expect("[1:b 4:ab 5:b]", f.published("b"))
+	})
+}
+
+func TestTopicThatNeverAnswersStopsHoldingUpItsMessagesOtherTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		answer := f.out.HoldReceipts("a")
+		f.Send("0:ab")
+		f.After(2 * time.Second)
+		f.Send("1:a", "2:a", "3:b")
+		f.After(time.Minute)
+		f.Send("4:b")
+		f.After(time.Minute)
+		got := f.published("b")
+		slices.Sort(got)
+		f.Expect("[0:ab 3:b 4:b]", got)
+		answer()
+	})
+}
+
+func TestRefusedStoredPublishWaitsForItsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.start(host.Backoff(host.Constant(time.Hour).Jitter(0)))
+		f.out.FailPublishes("a", memory.PublishFault{
+			Status: memory.PublishRefused, Times: 1, Fault: &core.Fault{Code: core.FaultDenied, Transient: true, Message: "forbidden"},
+		})
+		f.backlog([]string{"0:a", "1:b"})
+		f.After(59 * time.Minute)
+		f.Expect("[] [1:b]", f.published("a"), f.published("b"))
+		f.After(2 * time.Minute)
+		f.Expect("[0:a]", f.published("a"))
+	})
+}
+
+// limitRate makes topics refuse all but the given number of publishes in each second. It returns the number of refusals.
+func (f *forwarder) limitRate(perSecond int, topics ...string) (refusals *atomic.Int64) {
+	refusals = new(atomic.Int64)
+	accepted := make(map[int64]int) // the broker's lock guards it
+	for _, topic := range topics {
+		f.out.FailPublishes(topic, memory.PublishFault{Status: memory.PublishRefused, Fault: errQuota, Only: func(memory.Message) bool {
+			second := time.Now().Unix()
+			if accepted[second] == perSecond {
+				refusals.Add(1)
+				return true
+			}
+			accepted[second]++
+			return false
+		}})
+	}
+	return refusals
+}
+
+func TestQuotaOnAllChosenTopicsPacesTheBacklogAndCostsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, topics := newForwarder(t, true), strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+		f.start()
+		refusals := f.limitRate(10, topics...)
+		f.backlog(addressed(200, topics...))
+		f.After(30 * time.Second)
+		f.Expect("0 [] true", f.Health().Waiting, f.DeadLetters(), refusals.Load() <= 250)
+	})
+}
+
+func TestChosenTopicWhoseQuotaNeverFreesBlocksNoOtherAndIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.start()
+		f.limitRate(0, "a")
+		f.backlog(addressed(100, "a", "b"))
+		f.After(10 * time.Second)
+		f.Expect("50 50", len(f.published("b")), f.Health().Waiting)
+
+		f.Send("100:a", "101:b")
+		f.Expect("51", len(f.published("b")))
+		f.After(10 * time.Minute)
+		f.Expect("51 [] a 1", f.Health().Waiting, f.DeadLetters(), f.Health().Stalls[0].Destination, len(f.Log.Lines("WARN", "L-DESTINATION")))
+
+		f.out.Heal("a")
+		f.After(6 * time.Second)
+		f.Expect("51 0", len(f.published("a")), f.Health().Waiting)
+	})
+}
+
+func TestFullQueueThatIsBeingReadIsProbedEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		f.limitRate(10, "a")
+		f.backlog(addressed(200, "a"))
+		f.After(35 * time.Second)
+		f.Expect("200 0", len(f.published("a")), f.Health().Waiting)
+	})
+}
