@@ -66,7 +66,8 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // is not confirmed, m is retried and the others remain published. While an endpoint
 // restarts or reconnects, its messages wait, and that costs m no attempt. They also wait
 // for a slow link, and for a destination that is missing, full or not answering. If [WithName]
-// chose the destination, a refusal costs an attempt. Without a journal, so does a timeout.
+// chose the destination, a refusal costs an attempt, unless a queue or quota is full. Without a
+// journal, that and a timeout cost one too.
 //
 // Messages with [WithScheduleName] are stored first. Without the [Inbox] rule, they stay scheduled
 // if another publish fails, and a retry of m schedules them again. If several messages of a batch

@@ -41,6 +41,7 @@ type forwarder struct {
 	*rig.Local
 	out    *memory.Broker
 	chosen bool // the handler chooses the topics with WithName
+	direct bool // the handler calls Publish instead of PublishWith
 }
 
 func newForwarder(t *testing.T, chosen bool) *forwarder {
@@ -56,7 +57,7 @@ func (f *forwarder) start(rules ...host.Rule) {
 	f.Sub = f.Endpoint("in", source, nil).Subscription("orders")
 	out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})
 	a, b := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b"))
-	host.Handle(f.Sub, func(_ context.Context, m *rig.RawMessage) error {
+	host.Handle(f.Sub, func(ctx context.Context, m *rig.RawMessage) (err error) {
 		_, topics, _ := strings.Cut(string(m.Value), ":")
 		for _, topic := range topics {
 			p, options := a, []host.SendOption(nil)
@@ -65,7 +66,12 @@ func (f *forwarder) start(rules ...host.Rule) {
 			} else if topic == 'b' {
 				p = b
 			}
-			if err := p.PublishWith(m, m.Value, options...); err != nil {
+			if f.direct {
+				_, err = p.Publish(ctx, m.Value, options...)
+			} else {
+				err = p.PublishWith(m, m.Value, options...)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -256,6 +262,21 @@ func TestChosenTopicWhoseQuotaNeverFreesBlocksNoOtherAndIsReported(t *testing.T)
 		f.out.Heal("a")
 		f.After(6 * time.Second)
 		f.Expect("51 0", len(f.published("a")), f.Health().Waiting)
+	})
+}
+
+func TestHandlerThatPublishesToAFullChosenTopicUsesNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.direct = true
+		f.start()
+		f.limitRate(0, "a")
+		f.Send(addressed(4, "a", "b")...)
+		f.After(10 * time.Minute)
+		f.Expect("[1:b 3:b] 2 []", f.published("b"), f.Health().Waiting, f.DeadLetters())
+		f.out.Heal("a")
+		f.After(6 * time.Second)
+		f.Expect("[0:a 2:a]", f.published("a"))
 	})
 }
 

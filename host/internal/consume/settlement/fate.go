@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
@@ -45,7 +46,9 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 	cause := noPublishOutage
 	switch kind := r.Outcome.Kind; {
 	case r.Outage:
-		if r.Awaits != nil {
+		if r.OverQuota {
+			cause = a.quotaOutage(*r.Awaits)
+		} else if r.Awaits != nil {
 			cause = a.e.outageOf(*r.Awaits, true)
 		}
 		c = cause.describe(c)
@@ -95,6 +98,21 @@ func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 		o.blame, o.refusing = fate.BlameDestination, wait.Refusing
 	}
 	return o
+}
+
+// quotaOutage logs that a full quota has refused a publish to a chosen topic, and returns what the message waits for.
+//
+// A quota often covers the whole connection, so the refused messages of all topics wait as one group. If a topic
+// refuses that group's probe, the quota may be its own. Its messages then wait separately, or they would block the others.
+func (a *attempt) quotaOutage(to core.Destination) outage {
+	if window := a.e.o.PublishWindows(to.Endpoint); window != nil {
+		window.LogFailure(to.Name)
+	}
+	stats := a.e.o.Local.Stats()
+	if apart := a.stored() && a.item.Local.Probe || local.Awaiting(&stats, to) > 0; !apart {
+		to.Name = ""
+	}
+	return outage{blame: fate.BlameDestination, to: to, quota: true}
 }
 
 // describe adds the outage to c.

@@ -91,6 +91,8 @@ type HandlerResult struct {
 	// Awaits is the destination of the publish that failed in that outage, if any. Its Name is empty if
 	// the name was computed from the message.
 	Awaits *core.Destination
+	// OverQuota means that a full quota refused that publish. Awaits then has its Name, although that was computed.
+	OverQuota bool
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
 }

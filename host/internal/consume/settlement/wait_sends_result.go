@@ -8,7 +8,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
-	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -53,8 +52,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 		}
 		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
 	case overQuota:
-		first.window.LogFailure(first.to.Name)
-		s.decision.outage = d.quotaOutage(first.to)
+		s.decision.outage = s.quotaOutage(first.to)
 		s.decision.fate = d.fateOf(s.decision.outage.describe(fate.Case{}))
 	case !outage || state != sendsTransferring:
 		s.decision.fate = fate.Fate{}
@@ -84,19 +82,6 @@ func (d *sends) overQuota(unsent []int) bool {
 		one := &d.all[i]
 		return !one.transferable || one.receipt.Fault == nil || one.receipt.Fault.Code != core.FaultExhausted
 	})
-}
-
-// quotaOutage returns what the delivery waits for after a full quota has refused its publish to a chosen topic.
-//
-// A quota often covers the whole connection, so the refused messages of all topics wait as one group. If a topic
-// refuses that group's probe, the quota may be its own. Its messages then wait separately, or they would block the others.
-func (d *sends) quotaOutage(to core.Destination) outage {
-	s := d.s
-	stats := s.e.o.Local.Stats()
-	if apart := s.stored() && s.item.Local.Probe || local.Awaiting(&stats, to) > 0; !apart {
-		to.Name = ""
-	}
-	return outage{blame: fate.BlameDestination, to: to, quota: true}
 }
 
 // leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or unconfirmed
