@@ -21,6 +21,22 @@ groups:
             longshore_settlements_total and on (job, instance) longshore_uptime_seconds < 3600
             or increase(longshore_settlements_total[1h]))
 
+      # Failed attempts. Messages that only wait, as for an outage, count as retried but have not failed.
+      # Older releases lack the waited metric, so all their retries count.
+      - record: subscription:longshore_failures:increase5m
+        expr: >-
+          sum without (result) (subscription:longshore_settlements:increase5m{result=~"retried|dead_lettered"})
+            - sum by (job, endpoint, subscription) (increase(longshore_waited_messages_total[5m]))
+          or sum without (result) (subscription:longshore_settlements:increase5m{result=~"retried|dead_lettered"})
+
+      - record: subscription:longshore_failures:increase1h
+        expr: >-
+          sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"})
+            - sum by (job, endpoint, subscription) (
+              longshore_waited_messages_total and on (job, instance) longshore_uptime_seconds < 3600
+              or increase(longshore_waited_messages_total[1h]))
+          or sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"})
+
       # increase() misses what a process counted before its first scrape, so the second line takes the
       # whole count of a new process. The third finds a rise during a long gap between scrapes.
       - alert: LongshoreMessagesLost
@@ -81,12 +97,10 @@ groups:
       # for a retry or have just been given up. Waiting retry copies are counted only for the whole service.
       - alert: LongshoreHandlersFailing
         expr: >-
-          sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"}) >= 10
+          subscription:longshore_failures:increase1h >= 10
           and (
-            sum without (result) (subscription:longshore_settlements:increase5m{result=~"retried|dead_lettered"})
-              > ignoring (result) subscription:longshore_settlements:increase5m{result="acked"}
-            or sum without (result) (subscription:longshore_settlements:increase1h{result=~"retried|dead_lettered"})
-              > ignoring (result) subscription:longshore_settlements:increase1h{result="acked"}
+            subscription:longshore_failures:increase5m > ignoring (result) subscription:longshore_settlements:increase5m{result="acked"}
+            or subscription:longshore_failures:increase1h > ignoring (result) subscription:longshore_settlements:increase1h{result="acked"}
               unless ignoring (result) subscription:longshore_settlements:increase5m{result="acked"} > 0)
           and on (job, endpoint, subscription) (
             longshore_local_retries_pending >= 5

@@ -219,6 +219,32 @@ tests:
       - {eval_time: 19m, alertname: LongshoreHandlersFailing}
       - {eval_time: 25m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
 
+  - name: messages only wait for an outage, and then a few fail beside them
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+600x89 54010+610x20'}
+      - {series: 'longshore_waited_messages_total{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0+600x110'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x110'}
+      - {series: 'longshore_local_retries_pending{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0+600x110'}
+      - {series: 'longshore_uptime_seconds{job="shop",instance="a"}', values: '20+60x110'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 89m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 100m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+
+  - name: messages wait on one replica, and then fail on an older one that does not count waits
+    interval: 1m
+    input_series:
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+600x40'}
+      - {series: 'longshore_waited_messages_total{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0+600x40'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="acked"}', values: '0x40'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="old",result="retried"}', values: '0x20 40+40x19'}
+      - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="old",result="acked"}', values: '0x40'}
+      - {series: 'longshore_local_retries_pending{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0+600x40'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: LongshoreHandlersFailing}
+      - {eval_time: 30m, alertname: LongshoreHandlersFailing, exp_alerts: *failing}
+
   - name: one plugin restart is ignored
     interval: 1m
     input_series:

@@ -303,6 +303,9 @@ type Counters struct {
 	Lost    uint64 `json:"lost"`    // messages lost unintentionally
 	Failed  uint64 `json:"failed"`  // verdicts that failed or came too late
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
+	// Waited is the part of Retried that has not failed, but was set aside to wait: for example for an
+	// outage, a slow link or an earlier message of its key. It includes Moved.
+	Waited uint64 `json:"waited,omitempty"`
 	// Moved is the part of Retried that "longshore move" has stored without calling the handler.
 	Moved uint64 `json:"moved,omitempty"`
 }

@@ -36,6 +36,7 @@ type counters struct {
 	Acked        uint64 `json:"acked"`
 	Retried      uint64 `json:"retried"`
 	DeadLettered uint64 `json:"dead_lettered"`
+	Waited       uint64 `json:"waited,omitempty"`
 }
 
 func newSample(h host.Health) sample {
@@ -43,7 +44,7 @@ func newSample(h host.Health) sample {
 	for _, e := range h.Endpoints {
 		for _, sub := range e.Subscriptions {
 			c := sub.Counters
-			s.Subscriptions = append(s.Subscriptions, counters{e.Name, sub.Name, c.Acked, c.Retried, c.DeadLettered})
+			s.Subscriptions = append(s.Subscriptions, counters{e.Name, sub.Name, c.Acked, c.Retried, c.DeadLettered, c.Waited})
 		}
 	}
 	return s

@@ -49,6 +49,7 @@ var (
 
 	subscriptionState = instrument{"longshore.subscription.state", "", "1 for the subscription's current state, else 0."}
 	settlements       = instrument{"longshore.settlements", unitMessage, "Finished deliveries by result."}
+	waited            = instrument{"longshore.waited.messages", unitMessage, "Deliveries that count as retried, but only had to wait and did not fail."}
 	inFlight          = instrument{"longshore.in_flight", unitMessage, "Deliveries that are queued, being handled or being settled."}
 	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
 	backlog           = instrument{"longshore.backlog.messages", unitMessage, "Messages that the consumer group has not finished, as the broker reports it."}
@@ -169,6 +170,7 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	} {
 		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
 	}
+	c.counter(waited, n.Waited-n.Moved, endpoint, subscription)
 	c.gauge(inFlight, int(n.InWork-n.Waiting), endpoint, subscription)
 	c.maxGauge(handlerAge, c.secondsSince(s.OldestHandler), endpoint, subscription)
 	c.gauge(uncommitted, s.Uncommitted, endpoint, subscription)

@@ -357,6 +357,16 @@ test("lists replicas as text, and says what a pause applies to", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
+test("leaves messages that only waited out of the retries", async () => {
+  const { endpoints } = await getStatus();
+  Object.assign(endpoints[0].subscriptions[0].counters, { retried: 900_777, waited: 900_000 });
+  await mockStatus({ endpoints });
+  await open("subscriptions");
+  await row("orders on in").getByText("777", { exact: true }).waitFor();
+  for (const text of ["Waited", "900,000"]) await see(text);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("lists problems as text, and keeps an error open and selected while they change", async () => {
   const failing = { endpoint: "in", subscription: "orders", error: "first error", replicas: ["web-1:7", "web-2:7"] };
   const { endpoints } = await getStatus();

@@ -60,14 +60,25 @@ export function subscriptionsOf(status, only) {
     .filter((s) => matches(s, only));
 }
 
+/**
+ * Reads a counter. Retries leave out the messages that only waited, because those have not failed.
+ * @param {Partial<Counters>} counters
+ * @param {keyof Counters} counter
+ */
+export function count(counters, counter) {
+  return (counters[counter] ?? 0) - (counter === "retried" ? (counters.waited ?? 0) : 0);
+}
+
 /** @param {Status} status @param {keyof Counters} counter @param {Source} [only] */
 export function total(status, counter, only) {
-  return subscriptionsOf(status, only).reduce((sum, s) => sum + s.counters[counter], 0);
+  return subscriptionsOf(status, only).reduce((sum, s) => sum + count(s.counters, counter), 0);
 }
 
 /** @param {(typeof series)[number]["counter"]} counter @param {Source} [only] @returns {Point[]} */
 function rates(counter, only) {
-  const counts = samples.map((s) => s.subscriptions.reduce((sum, c) => sum + (matches(c, only) ? c[counter] : 0), 0));
+  const counts = samples.map((s) =>
+    s.subscriptions.reduce((sum, c) => sum + (matches(c, only) ? count(c, counter) : 0), 0),
+  );
   return samples.slice(1).map(({ at }, i) => {
     const increase = Math.max(0, counts[i + 1] - counts[i]); // a restart resets counters
     return [at - samples[samples.length - 1].at, increase / (at - samples[i].at)];

@@ -6,7 +6,7 @@ import { button } from "./actions.js";
 import { get, post } from "./api.js";
 import { h } from "./dom.js";
 import { number, stored } from "./format.js";
-import { chart, legend, sparkline, subscriptionsOf, total } from "./rates.js";
+import { chart, count, legend, sparkline, subscriptionsOf, total } from "./rates.js";
 import { replicasCard } from "./replicas.js";
 import { localCard } from "./retries.js";
 import { badge, card, empty, facts, heading, link, source, table, time } from "./widgets.js";
@@ -35,7 +35,7 @@ export async function subscriptionsView(status) {
     ["State", state],
     ["Rate", sparkline],
     ["Acked", (s) => number(s.counters.acked), "right"],
-    ["Retried", (s) => number(s.counters.retried), "right"],
+    ["Retried", (s) => number(count(s.counters, "retried")), "right"],
     ["Dead", (s) => number(s.counters.dead_lettered), "right"],
     ...(status.journal ? [storedColumn] : []),
     ["In flight", (s) => number(s.counters.in_work), "right"],
@@ -79,11 +79,13 @@ function state({ state, problem }) {
 /** @param {Status} status @param {Source & Subscription} [only] */
 function traffic(status, only) {
   const duplicates = subscriptionsOf(status, only).reduce((sum, s) => sum + (s.duplicates ?? 0), 0);
+  const waited = total(status, "waited", only);
   const totals = {
     Received: number(total(status, "received", only)),
     Acked: number(total(status, "acked", only)),
     Duplicates: duplicates > 0 && number(duplicates),
     Retried: number(total(status, "retried", only)),
+    Waited: waited > 0 && number(waited),
     "Dead-lettered": number(total(status, "dead_lettered", only)),
     "Stored dead letters": status.journal && stored(status, (only ?? status).dead_letters),
     Dropped: number(total(status, "dropped", only)),

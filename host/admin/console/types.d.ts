@@ -74,7 +74,15 @@ export interface Subscription {
   counters: Counters;
 }
 
-export type Counters = Record<"received" | "acked" | "retried" | "dead_lettered" | "dropped" | "in_work", number>;
+export interface Counters {
+  received: number;
+  acked: number;
+  retried: number;
+  waited?: number;
+  dead_lettered: number;
+  dropped: number;
+  in_work: number;
+}
 
 export interface Endpoint {
   name: string;
@@ -140,7 +148,7 @@ export interface Attempt {
 
 export interface Sample {
   time: string;
-  subscriptions: ({ endpoint: string; subscription: string } & Pick<Counters, "acked" | "retried" | "dead_lettered">)[];
+  subscriptions: ({ endpoint: string; subscription: string } & Omit<Counters, "received" | "dropped" | "in_work">)[];
 }
 
 export interface Retry extends Content {

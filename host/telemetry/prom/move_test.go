@@ -37,6 +37,7 @@ func TestMessagesThatAMoveStoresAreNotRetries(t *testing.T) {
 		expect(t, scrape(t, metrics), map[string]float64{
 			`longshore_settlements_total{.*"moved"`:   3,
 			`longshore_settlements_total{.*"retried"`: 0,
+			`longshore_waited_messages_total`:         0,
 			`longshore_move_pending`:                  3,
 			`longshore_local_retries_pending`:         0,
 			`longshore_delayed_pending`:               0,

@@ -124,6 +124,7 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 				c.Received, c.Acked, c.Retried, c.DeadLettered, c.Dropped, c.InWork)
 		}
 	}
+	writeWaited(text, s)
 	writeLocalRetries(text, s)
 	writeDuplicates(text, s)
 	writeBacklogs(text, s)
@@ -133,6 +134,19 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 		text.WriteString("\nStored messages and replicas: unknown while the journal is failing\n")
 	} else {
 		writeStored(text, s)
+	}
+}
+
+// writeWaited splits the count of retries, for the subscriptions in which some were not failures.
+func writeWaited(text *strings.Builder, s admin.Status) {
+	title := "\nSUBSCRIPTION\tENDPOINT\tRETRIED AFTER A FAILURE\tONLY WAITED\n"
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			if c := sub.Counters; c.Waited > 0 {
+				fmt.Fprintf(text, "%s%s\t%s\t%d\t%d\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), c.Retried-c.Waited, c.Waited)
+				title = ""
+			}
+		}
 	}
 }
 

@@ -18,6 +18,15 @@ func TestStatusListsSkippedDuplicates(t *testing.T) {
 	runSteps(t, step{"status " + server.URL + "#token=t", 0, "DUPLICATES SKIPPED\norders in 3\n"})
 }
 
+func TestStatusSaysHowManyRetriedMessagesOnlyWaited(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "endpoints": [{"name": "in", "subscriptions": [
+			{"name": "mail", "counters": {"retried": 1}}, {"name": "orders", "counters": {"retried": 5, "waited": 3}}]}]}`)
+	}))
+	defer server.Close()
+	runSteps(t, step{"status " + server.URL + "#token=t", 0, "RETRIED AFTER A FAILURE ONLY WAITED\norders in 2 3\n"})
+}
+
 func TestStatusListsRateLimits(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "endpoints": [{"name": "in", "subscriptions": [

@@ -97,6 +97,7 @@ func (b *fixture) checkTally(c settlement.Counters) {
 		b.t.Errorf("finished %+v, the consumer has %+v", told, c)
 	}
 	told.Received, told.Released, told.Stale, told.Failed, told.Reports = c.Received, c.Released, c.Stale, c.Failed, c.Reports
+	told.Waited = c.Waited
 	if diff := cmp.Diff(told, c); diff != "" {
 		b.t.Errorf("finished and counted differ: %s", diff)
 	}

@@ -358,6 +358,9 @@ func TestForwardStopsWaitingWhileOwnershipIsUnconfirmed(t *testing.T) {
 		if n := g.box.Missing(); n != 0 {
 			t.Errorf("got %d waiting publishes, want none", n)
 		}
+		if n := g.consumer.Counters(); n.Waited != 1 {
+			t.Errorf("got %+v, want the retry counted as a wait", n)
+		}
 
 		g.setOwnedFor(30 * time.Second)
 		g.expectAfter(time.Minute, "a1@1m1s", "")

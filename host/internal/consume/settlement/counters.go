@@ -39,7 +39,8 @@ type Counters struct {
 	Lost    uint64 // logged as L-LOST, L-UNR or L-ABND
 	Failed  uint64 // verdicts that failed or came too late
 	Reports uint64 // errors that the plugin reported while receiving, logged as L-STREAM
-	Moved   uint64 // part of Retried: stored by a move
+	Waited  uint64 // part of Retried: only sent to wait, without a failed attempt
+	Moved   uint64 // part of Waited: stored by a move
 }
 
 // tally is the executor's part of Counters.
@@ -49,6 +50,7 @@ type tally struct {
 	lost      uint64
 	waiting   uint64
 	reporting int
+	waited    uint64
 	moved     uint64
 	moving    bool
 }
@@ -69,7 +71,7 @@ func (e *Executor) Counters() Counters {
 		Dropped: t.results[ResultDropped], DeadLettered: t.results[ResultDeadLettered],
 		Parked: t.results[ResultParked], Released: t.results[ResultReleased], Stale: t.results[ResultStale],
 		InWork: source.Received - t.ended, Waiting: t.waiting, Lost: t.lost,
-		Failed: source.Failed, Reports: source.Reports, Moved: t.moved,
+		Failed: source.Failed, Reports: source.Reports, Waited: t.waited, Moved: t.moved,
 	}
 }
 

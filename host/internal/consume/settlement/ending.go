@@ -51,6 +51,9 @@ func (x ending) finish() (reusable bool) {
 	if s.moved && result == ResultRetried {
 		e.tally.moved++
 	}
+	if result == ResultRetried && (s.moved || r.onlyWaits()) {
+		e.tally.waited++
+	}
 	if isLost && r.interruption.byHost() {
 		e.abandoned.Lost++
 	}
@@ -133,6 +136,9 @@ func (x ending) requeue(delay time.Duration) (reusable bool) {
 	s.item = nil
 	item.Redeliver()
 	e.tally.add(ResultRetried, false)
+	if s.run.onlyWaits() {
+		e.tally.waited++
+	}
 	if summary != nil {
 		e.report(summary, ResultRetried, false)
 	}

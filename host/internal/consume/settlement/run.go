@@ -88,6 +88,9 @@ func (r *run) notePublished() {
 
 func (r *run) published() bool { return r.copied >= copyRetried }
 
+// onlyWaits reports whether a delivery that runs again has not failed. A failed attempt always has a plan.
+func (r *run) onlyWaits() bool { return r.purpose != settling || !r.planned }
+
 // record notes the result of the current step.
 func (r *run) record(result core.Result, trace bool) {
 	if trace {
