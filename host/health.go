@@ -207,6 +207,9 @@ type SubscriptionHealth struct {
 	Hooks int `json:"hooks"`
 	// Paused reports [Subscription.Paused], even if another State takes precedence.
 	Paused bool `json:"paused,omitempty"`
+	// DropsOverflow means that the source discards new messages once its queue is full, as an MQTT
+	// broker does. A pause or an open circuit breaker can then lose messages, without any report.
+	DropsOverflow bool `json:"drops_overflow,omitempty"`
 	// Moving means that "longshore move" keeps the handler from running. LocalRetries and Held then
 	// include the messages that the move has stored.
 	Moving bool `json:"moving,omitempty"`

@@ -176,6 +176,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	at, state := s.endpoint.config.To(s.config.name), s.consumer.State()
 	add := func(finding diagnosis.Finding) {
 		finding.Endpoint, finding.Subscription = at.Endpoint, at.Name
+		finding.DropsOverflow = h.DropsOverflow
 		f.add(finding)
 	}
 	if warning := s.stream.Stats().GetWarning(); warning != "" {

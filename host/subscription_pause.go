@@ -25,6 +25,9 @@ type pauseState struct {
 // back to the journal, which ends their snooze. Pause may be called at any time from
 // any goroutine, even before Run.
 //
+// Some sources, such as MQTT and ZeroMQ, drop new messages once their queue is full, so
+// a pause can lose messages. See [SubscriptionHealth.DropsOverflow].
+//
 // A host with a paused subscription is still ready, but does not shut down on its
 // own because messages may be unread. Shutdown works as usual, and first handles
 // waiting messages that would otherwise be lost.

@@ -357,6 +357,22 @@ test("lists replicas as text, and says what a pause applies to", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
+test("asks before it pauses a source that drops messages", async () => {
+  const { endpoints } = await getStatus();
+  endpoints[0].subscriptions[0].drops_overflow = true;
+  endpoints[0].subscriptions[0].counters.acked = 555;
+  await mockStatus({ endpoints });
+  await open("subscriptions");
+  await row("orders on in").getByText("555", { exact: true }).waitFor(); // the page shows the mocked status
+  await click("Pause", row("orders on in"));
+  await dialog.getByText(/drops new messages/).waitFor();
+  assert.equal((await getStatus()).endpoints[0].subscriptions[0].paused, undefined);
+  await click("Pause anyway", dialog);
+  await page.unrouteAll({ behavior: "wait" });
+  await click("Resume", row("orders on in"));
+  await see(/^Resumed orders/);
+});
+
 test("leaves messages that only waited out of the retries", async () => {
   const { endpoints } = await getStatus();
   Object.assign(endpoints[0].subscriptions[0].counters, { retried: 900_777, waited: 900_000 });

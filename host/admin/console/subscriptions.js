@@ -2,7 +2,7 @@
 
 /** @import { Profile, Status, Subscription, View } from "./types.js" */
 /** @import { Source } from "./rates.js" */
-import { button } from "./actions.js";
+import { ask, button } from "./actions.js";
 import { get, post } from "./api.js";
 import { h } from "./dom.js";
 import { number, stored } from "./format.js";
@@ -12,6 +12,8 @@ import { localCard } from "./retries.js";
 import { badge, card, empty, facts, heading, link, source, table, time } from "./widgets.js";
 
 const replicaNote = "The counters are this replica's. Pause and Resume apply to all replicas.";
+const pauseWarning =
+  "During a pause, this source drops new messages once its queue is full. Those cannot be recovered.";
 
 /** @type {[string, (s: Subscription) => string, "right"]} */
 const backlogColumn = ["Backlog", (s) => backlog(s) ?? "unknown", "right"];
@@ -96,12 +98,16 @@ function traffic(status, only) {
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
 }
 
-/** @param {Status} status @param {Source & {paused?: boolean}} s */
-function pauseButton({ replicas }, { endpoint, subscription, paused }) {
-  return button(paused ? "Resume" : "Pause", async () => {
+/** @param {Status} status @param {Source & Subscription} s */
+function pauseButton({ replicas }, { endpoint, subscription, paused, drops_overflow }) {
+  const toggle = async () => {
     await post(`subscriptions/${paused ? "resume" : "pause"}`, { endpoint, subscription });
     return `${paused ? "Resumed" : "Paused"} ${subscription}${replicas ? " on all replicas" : ""}.`;
-  });
+  };
+  if (paused || !drops_overflow) return button(paused ? "Resume" : "Pause", toggle);
+  return button("Pause", () =>
+    ask(`Pause ${subscription}?`, h("p", {}, pauseWarning), h("button.danger", {}, "Pause anyway"), toggle),
+  );
 }
 
 /** @param {Profile} profile @param {{window?: string, memory?: string}} limits */

@@ -62,6 +62,7 @@ export interface Subscription {
   state: string;
   problem?: string;
   paused?: boolean;
+  drops_overflow?: boolean;
   local_retries?: number;
   held_keys?: number;
   held?: number;

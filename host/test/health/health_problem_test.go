@@ -304,6 +304,22 @@ func TestPauseHidesOnlyItsOwnOverdueRetries(t *testing.T) {
 	})
 }
 
+func TestPauseOfASourceThatDropsMessagesSaysSo(t *testing.T) {
+	for _, drops := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			o := rig.NewOutage(t, false)
+			o.In.Publishing.Drops = drops
+			o.Forward()
+			o.Serve(t)
+			o.Orders.Pause()
+			h := o.Health()
+			if h.Endpoints[0].Subscriptions[0].DropsOverflow != drops || strings.Contains(h.Problems[0].Impact, "drops new messages") != drops {
+				t.Errorf("got %+v for a source with Drops %v", h, drops)
+			}
+		})
+	}
+}
+
 func TestOutageOfAServerThatIsJournalAndBrokerIsOneProblem(t *testing.T) {
 	for url, want := range map[string]string{
 		memjournal.Address: `[!The journal is failing]`,

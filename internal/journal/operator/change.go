@@ -106,7 +106,7 @@ func (j *Journal) Park(ctx context.Context, id string) ([]string, error) {
 }
 
 // ErrInUse means that a message could not be changed, because a host kept using it.
-var ErrInUse = errors.New("the service is publishing it: pause its subscription with longshore pause, and try again")
+var ErrInUse = errors.New("the service is publishing it: try again, or use longshore pause first, unless its source would then drop new messages")
 
 // Parkable returns the message with this ID if Park accepts it. Otherwise the error matches fs.ErrInvalid.
 func (j *Journal) Parkable(ctx context.Context, id string) (*stored.Message, error) {

@@ -36,6 +36,8 @@ type pauseResult struct {
 	Subscription string `json:"subscription"`
 	Paused       bool   `json:"paused"`
 	AllReplicas  bool   `json:"all_replicas"` // true if the journal is shared, so the change reaches every replica
+
+	dropsOverflow bool
 }
 
 func (a *App) pauseCommand() *cobra.Command {
@@ -44,6 +46,9 @@ func (a *App) pauseCommand() *cobra.Command {
 		Short: "Stop handling a subscription's messages",
 		Long: `Stop handling a subscription's messages and retries, as the console's Pause does.
 Running handlers finish, and the service stays ready.
+
+Some sources, such as MQTT and ZeroMQ, drop new messages once their queue is full,
+so a pause can lose messages. The command then prints a warning.
 
 With a PostgreSQL journal, the pause applies to every replica and lasts through
 restarts, until longshore resume. If the database is down, the command fails, and
@@ -90,6 +95,10 @@ func (a *App) pauseOrResumeCommand(cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s through %s: %w", cmd.Name(), client.base.Host, err)
 		}
+		if result.Paused && result.dropsOverflow {
+			a.note("Warning: this subscription's source drops new messages once its queue is full, and those cannot be recovered. " +
+				"Run longshore resume as soon as you can.\n")
+		}
 		return a.print(p.output, result, result.text())
 	}
 	cmd.Flags().Var((*nameValue)(&p.endpoint), "endpoint", "the endpoint's `NAME`, if several have the subscription")
@@ -119,7 +128,22 @@ func (p pauseArgs) request(ctx context.Context, client adminClient, action strin
 	if err != nil {
 		return pauseResult{}, err
 	}
-	return pauseResult{Endpoint: at.Endpoint, Subscription: at.Name, Paused: *answer.Paused, AllReplicas: len(status.Replicas) > 0}, nil
+	return pauseResult{
+		Endpoint: at.Endpoint, Subscription: at.Name, Paused: *answer.Paused, AllReplicas: len(status.Replicas) > 0,
+		dropsOverflow: dropsOverflow(status, at),
+	}, nil
+}
+
+// dropsOverflow reports whether a subscription's source drops new messages once its queue is full.
+func dropsOverflow(status admin.Status, at core.Destination) bool {
+	for _, e := range status.Endpoints {
+		for _, s := range e.Subscriptions {
+			if e.Name == at.Endpoint && s.Name == at.Name {
+				return s.DropsOverflow
+			}
+		}
+	}
+	return false
 }
 
 // choose returns the one subscription that the arguments name. A name may itself contain an @.

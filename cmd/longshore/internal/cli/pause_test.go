@@ -4,6 +4,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -86,6 +87,21 @@ func TestAdvisedPauseAndResumeTakeEffect(t *testing.T) {
 	runSteps(t, step{"resume orders -o json", ExitOK, `"paused": false`})
 	servicetest.Expect(t, "paused", s.paused())
 	s.Eventually("the problem has ended", func() bool { return !s.advises("longshore resume") })
+}
+
+func TestPauseWarnsIfTheSourceDropsMessages(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"state": "serving", "paused": %t, "endpoints": [{"name": "in", "subscriptions": [
+			{"name": "orders"}, {"name": "sensors", "drops_overflow": true}]}]}`, strings.HasSuffix(r.URL.Path, "/pause"))
+	}))
+	defer server.Close()
+	t.Setenv(adminVariable, server.URL+"#token=t")
+	for args, want := range map[string]bool{"pause sensors": true, "pause sensors -o json": true, "resume sensors": false, "pause orders": false} {
+		status, _, errs := call(t, strings.Fields(args)...)
+		if status != ExitOK || strings.Contains(errs, "drops new messages") != want {
+			t.Errorf("%s: got status %d and %q, want a warning: %v", args, status, errs, want)
+		}
+	}
 }
 
 func TestPauseNeedsExactlyOneSubscription(t *testing.T) {

@@ -59,7 +59,7 @@ type Subscription struct {
 
 	Policy
 	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults."`
-	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages."`
+	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages. A source such as MQTT drops them once its queue is full."`
 }
 
 // Duration is written as a string such as 250ms, 1.5s or 2m.

@@ -20,7 +20,7 @@ type Policy struct {
 	Window          *Window          `json:"window" doc:"Limit on in-flight messages."`
 	RateLimit       *RateLimit       `json:"rate_limit" doc:"Limit on handler calls per second, for this subscription in one process."`
 	SharedRateLimit *SharedRateLimit `json:"shared_rate_limit" doc:"Limit on handler calls per second that subscriptions share by name. With a PostgreSQL journal it covers all replicas."`
-	CircuitBreaker  *CircuitBreaker  `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. Use {} for the defaults."`
+	CircuitBreaker  *CircuitBreaker  `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. A source such as MQTT can drop new messages meanwhile. Use {} for the defaults."`
 
 	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: drop, or dead_letter with types or cloudevents." enum:"drop,retry,dead_letter,ack,fail_fast"`
 }

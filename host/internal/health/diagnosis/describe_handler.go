@@ -33,7 +33,7 @@ func describeHandlersFailing(f *Finding) text {
 	}
 	var stopped string
 	if f.Waiting != "" {
-		stopped = "New messages wait too."
+		stopped = sentences("New messages wait too.", f.unreadText(""))
 	}
 	if f.Cause != "" {
 		return text{
@@ -45,23 +45,28 @@ func describeHandlersFailing(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
 		impact:   sentences(share, where, stopped),
-		advice:   fixHandler + " Meanwhile, pause the subscription in the console or with longshore pause, so that its messages do not run out of attempts.",
+		advice: sentences(fixHandler,
+			f.pauseAdvice("Meanwhile, pause the subscription in the console or with longshore pause, so that its messages do not run out of attempts.")),
 	}
 }
 
 func describeCircuitOpen(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Handler failures have opened the circuit breaker of %s", name(f.Subscription)),
-		impact:   "Its messages wait in the broker. Now and then, a few run as a test.",
+		impact:   sentences("Its messages wait in the broker. Now and then, a few run as a test.", f.unreadText("")),
 		advice:   fixHandler + " The breaker then closes by itself.",
 	}
 }
 
 func describePaused(f *Finding) text {
+	when := "Once the reason for the pause is gone"
+	if f.DropsOverflow {
+		when = "As soon as you can"
+	}
 	return text{
 		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
-		impact:   "Its messages and retries wait. The broker keeps messages only until its retention ends.",
-		advice:   "Once the reason for the pause is gone, choose Resume in the console, or run longshore resume.",
+		impact:   sentences("Its messages and retries wait.", f.unreadText("The broker keeps messages only until its retention ends.")),
+		advice:   when + ", choose Resume in the console, or run longshore resume.",
 	}
 }
 
@@ -73,7 +78,7 @@ func describeHandlerSlow(f *Finding) text {
 		advice:   "Search the log for the code L-SLOW, which names the message. If the handler is hung, restart its replica, and give the handler a timeout.",
 	}
 	if f.Total == 0 && f.Count > 1 {
-		t.impact = fmt.Sprintf("No call has finished for a minute, while %d messages are running or waiting. They are safe.", f.Count)
+		t.impact = fmt.Sprintf("No call has finished for a minute, while %d messages are running or waiting. %s", f.Count, f.unreadText("They are safe."))
 	}
 	return t
 }
@@ -82,7 +87,7 @@ func describeHandlerSlow(f *Finding) text {
 func describeBlocked(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("Subscription %s has stopped reading", name(f.Subscription)),
-		impact:   sentences("It holds as many unfinished messages as it may, and the rest wait at the broker.", sentence(f.Detail)),
+		impact:   sentences("It holds as many unfinished messages as it may, and the rest wait at the broker.", sentence(f.Detail), f.unreadText("")),
 		advice:   "Fix what its unfinished messages wait for. Reading then continues.",
 	}
 	if f.Cause != "" {
@@ -103,7 +108,8 @@ func describeDiscarded(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Subscription %s has discarded %s", name(f.Subscription), count(f.Count, "message", "messages")),
 		impact:   "No dead letter was kept, so there is nothing to replay.",
-		advice:   "Unless the handler drops messages on purpose, pause the subscription with longshore pause, make it store dead letters, and ask the producer to resend.",
+		advice: sentences("Unless the handler drops messages on purpose, make the subscription store dead letters, and ask the producer to resend.",
+			f.pauseAdvice("Until then, stop further losses with longshore pause.")),
 	}
 }
 

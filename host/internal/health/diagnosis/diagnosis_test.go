@@ -173,6 +173,36 @@ func TestFailingJournalWarnsOfDroppedMessages(t *testing.T) {
 	}
 }
 
+func TestNoAdvicePausesASourceThatDropsMessages(t *testing.T) {
+	for _, k := range kinds {
+		older := Finding{Kind: k.name, Subscription: "orders"} // an older release does not report what the source does
+		newer := older
+		newer.DropsOverflow = true
+		p := List([]Report{{Findings: []Finding{older}}, {Findings: []Finding{newer}}})[0]
+		if strings.Contains(p.Advice, "longshore pause") {
+			t.Errorf("%s advises: %s", k.name, p.Advice)
+		}
+	}
+}
+
+func TestStoppedSubscriptionSaysWhetherItsSourceDropsMessages(t *testing.T) {
+	for _, f := range []Finding{
+		{Kind: Paused},
+		{Kind: CircuitOpen},
+		{Kind: HandlersFailing, Waiting: "orders"}, // this finding hides that of an open circuit
+		{Kind: HandlersFailing, Waiting: "orders", Cause: "one message"},
+		{Kind: Blocked},
+		{Kind: HandlerSlow, Count: 2},
+	} {
+		for _, drops := range []bool{false, true} {
+			f.DropsOverflow = drops
+			if p := List([]Report{{Findings: []Finding{f}}})[0]; strings.Contains(p.Impact, "drops new messages") != drops {
+				t.Errorf("%+v has the impact: %s", f, p.Impact)
+			}
+		}
+	}
+}
+
 func TestCorruptJournalIsNotCalledHarmless(t *testing.T) {
 	p := List([]Report{{Findings: []Finding{JournalFailure(Explain(errors.New("malformed"), Corrupt, ""))}}})[0]
 	if strings.Contains(p.Impact, "are safe") || !strings.HasPrefix(p.Advice, "Stop the service") {

@@ -79,6 +79,8 @@ type Finding struct {
 	Critical     bool      `json:"critical,omitempty"`
 	Error        string    `json:"error,omitempty"`
 	Messages     string    `json:"messages,omitempty"`
+	// DropsOverflow means that the source of Subscription discards new messages if they are not read in time.
+	DropsOverflow bool `json:"drops_overflow,omitempty"`
 
 	// The meaning of these depends on the kind.
 	Count  int    `json:"count,omitempty"`

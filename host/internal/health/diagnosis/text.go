@@ -79,3 +79,20 @@ func (f *Finding) waitingText() string {
 	}
 	return "It holds up " + f.Waiting + "."
 }
+
+// unreadText says what happens to messages while a subscription does not read. It returns kept, unless the
+// source drops them.
+func (f *Finding) unreadText(kept string) string {
+	if f.DropsOverflow {
+		return "Its source drops new messages once its queue is full, and those cannot be recovered."
+	}
+	return kept
+}
+
+// pauseAdvice returns advice to pause a subscription, unless a pause would lose messages.
+func (f *Finding) pauseAdvice(advice string) string {
+	if f.DropsOverflow {
+		return "Do not pause the subscription, because its source would drop new messages."
+	}
+	return advice
+}
