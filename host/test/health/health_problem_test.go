@@ -289,6 +289,26 @@ func TestPluginRestartsDoNotHideAFailingDestination(t *testing.T) {
 	})
 }
 
+func TestAdviceNamesTheLinkOnlyIfPublishesGetNoAnswer(t *testing.T) {
+	for fault, want := range map[string]bool{"silent": true, "leaderless": true, "full": false} {
+		t.Run(fault, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := rig.NewOutage(t, false)
+				o.Forward()
+				o.Serve(t)
+				defer rig.DestinationFaults[fault](o.Out)()
+				o.Put(3)
+				for _, wait := range []time.Duration{30 * time.Second, time.Minute} { // before and after it becomes a stall
+					time.Sleep(wait)
+					if p := o.Health().Problems; len(p) != 1 || strings.Contains(p[0].Advice, "network link") != want {
+						t.Errorf("got %+v, want one problem that names the link: %v", p, want)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestPauseHidesOnlyItsOwnOverdueRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.Kafka(), true)

@@ -111,7 +111,7 @@ func describeBrokerStalled(f *Finding) text {
 	return text{
 		headline: stalled + " is stuck, although the broker is connected",
 		impact:   sentence(f.Detail),
-		advice:   "Check the broker's health, and whether it has paused or limited this service. If it looks well, restart the replica.",
+		advice:   "Check the network link to the broker, the broker's health, and whether it has paused or limited this service. If all look well, restart the replica.",
 	}
 }
 
@@ -126,18 +126,26 @@ var refusals = map[string]refusal{
 	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker.", true},
 	"denied":    {"denies access", "deny access", "Grant the service permission to publish there.", false},
 	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit.", true},
+	// A link that drops all packets looks like this until the plugin notices and disconnects.
+	"silent": {
+		"does not answer", "do not answer",
+		"Check the network link to the broker, which may be down although it still looks connected. " +
+			"If the link works, check that the broker is not overloaded, and that the topic or queue has a leader.", false,
+	},
 }
 
 var otherRefusal = refusal{"does not accept messages", "do not accept messages", "Check that the topic or queue exists, has room and has a leader.", false}
 
-// DestinationCause returns the Cause of a Destination finding, given the latest error.
+// DestinationCause returns the Cause of a Destination finding, given the latest error. Only a
+// *core.Fault can be the broker's answer, so any other error, or none, means that no answer came.
 func DestinationCause(err error) string {
 	if f, ok := errors.AsType[*core.Fault](err); ok {
 		return map[core.FaultCode]string{
 			core.FaultNotFound: "missing", core.FaultExhausted: "full", core.FaultDenied: "denied", core.FaultTooLarge: "too_large",
+			core.FaultTimeout: "silent",
 		}[f.Code]
 	}
-	return ""
+	return "silent"
 }
 
 // f.Count is the number of destinations with this cause, and f.Detail is one of them. f.Destination is set

@@ -153,6 +153,15 @@ func TestStalledDestinationIsCriticalBesideAnotherThatOnlyFails(t *testing.T) {
 	}
 }
 
+func TestStallWithoutAnErrorNamesTheLink(t *testing.T) {
+	for _, awaited := range []string{stall.Broker, stall.Destination} {
+		got, _ := deriveUntilStalled(&Facts{Now: time.Now()}, stall.Wait{Place: stall.Place{Endpoint: "a", Destination: "next"}, For: awaited})
+		if p := got.Problems; len(p) != 1 || !strings.Contains(p[0].Advice, "network link") {
+			t.Errorf("a stall at the %s is described as %+v", awaited, p)
+		}
+	}
+}
+
 func TestLockIsTheCauseOfAFailingJournal(t *testing.T) {
 	if got := causesOf([]Finding{{Kind: Journal}, {Kind: JournalStalled}, {Kind: Lock}}); len(got) != 1 || got[0].Kind != Lock {
 		t.Errorf("got %v", got)
