@@ -280,6 +280,16 @@ func TestHandlerThatPublishesToAFullChosenTopicUsesNoAttempt(t *testing.T) {
 	})
 }
 
+func TestHandlerThatBuffersTooManyPublishesFailsInsteadOfWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.start()
+		f.Send("0:" + strings.Repeat("a", 1025))
+		f.After(time.Minute)
+		f.ExpectLetter("can buffer at most")
+	})
+}
+
 func TestFullQueueThatIsBeingReadIsProbedEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
