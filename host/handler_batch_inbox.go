@@ -12,6 +12,9 @@ import (
 )
 
 // inboxBatcher runs a batch handler in inbox transactions. It implements inboxHandler.
+//
+// A failed batch is rolled back and run again in halves. Savepoints would not help, because the host cannot tell
+// which statements belong to which message. Inbox rows are locked in sorted order, so overlapping batches do not deadlock.
 type inboxBatcher[T any] struct{ *batcher[T] }
 
 func newInboxBatch[T any](plain *batcher[T]) *dispatch.Batch {

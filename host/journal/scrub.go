@@ -40,6 +40,9 @@ func (e eraser) Scrub(ctx context.Context) error {
 }
 
 // vacuum rewrites the file, unless a host is running and there are more than onlineLimit bytes of data.
+//
+// Zeroing free space page by page would not block a large journal. But it would mean writing SQLite's
+// file format ourselves, in the only copy of users' messages.
 func (d *database) vacuum(onlineLimit int64) error {
 	var size int64
 	if err := d.queryRow("SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size", nil, &size); err != nil {
