@@ -71,6 +71,46 @@ func (s *sample) gateway(policy string) {
 	s.ReportMetric(drain/direct, "drain/direct")
 }
 
+// BenchmarkGatewayStall feeds the gateway at half its direct rate. The uplink stands still for three seconds, and the
+// input continues for a minute. journal-ns is the time from the stall's end until the journal was last seen in use.
+func BenchmarkGatewayStall(b *testing.B) {
+	compareOnce(b, "stall", maxDirect,
+		variant{"default", func(s *sample) { s.stall("{}") }},
+		variant{"tuned-topic-order", func(s *sample) { s.stall("{by_topic: true, keep_order: true}") }})
+}
+
+func (s *sample) stall(policy string) {
+	const tick = 10 * time.Millisecond
+	const ticksPerLook = 25 // reading the journal takes CPU from the host
+	perTick := max(int(s.directRate(policy)/2*tick.Seconds()), 1)
+	stallTicks, ticks := int(scaled(3*time.Second)/tick), int(scaled(time.Minute)/tick)
+	local, up := s.startMosquitto(), s.startUplink(ticks*perTick)
+	g := s.startGateway(local, up, policy)
+	admin, err := journal.OpenAdmin(filepath.Join(g.Dir, "gateway.db"))
+	s.check(err)
+	defer admin.Close()
+
+	client, began, lastUsed := bulk.Connect(s, local.URL()), time.Now(), stallTicks
+	up.link.Stall()
+	for i := range ticks {
+		time.Sleep(time.Until(began.Add(time.Duration(i) * tick)))
+		if i == stallTicks {
+			up.link.Resume()
+		}
+		sendSensors(client, i*perTick, perTick)
+		if i%ticksPerLook == 0 && s.waiting(admin) > 0 {
+			lastUsed = max(lastUsed, i)
+		}
+	}
+	up.awaitRate()
+	s.ReportMetric(float64(perTick)/tick.Seconds(), "input-msg/s")
+	s.ReportMetric(float64(time.Duration(lastUsed-stallTicks)*tick), "journal-ns")
+	s.ReportMetric(float64(up.duplicates.Load()), "duplicates")
+}
+
+// scaled shortens a duration if SCALE is below 1.
+func scaled(d time.Duration) time.Duration { return time.Duration(float64(d) * min(*scale, 1)) }
+
 // directRate forwards a backlog from the local broker, so that no publisher competes for the CPU.
 func (s *sample) directRate(policy string) float64 {
 	n := min(s.n, maxDirect)
@@ -137,10 +177,13 @@ func (s *sample) startGateway(local *mosquitto.Broker, up *uplink, policy string
 	})
 }
 
-// publishSensors publishes n payloads that start with their numbers.
 func (s *sample) publishSensors(local *mosquitto.Broker, n int) {
-	client := bulk.Connect(s, local.URL())
-	for i := range n {
+	sendSensors(bulk.Connect(s, local.URL()), 0, n)
+}
+
+// sendSensors publishes n payloads that start with their numbers.
+func sendSensors(client *bulk.Client, first, n int) {
+	for i := first; i < first+n; i++ {
 		numbered := source.Payload(sensorPayloadSize, i)
 		binary.BigEndian.PutUint32(numbered, uint32(i))
 		client.Publish(fmt.Sprint("sensors/", i%sensorTopics), numbered, false)
@@ -154,10 +197,18 @@ func (s *sample) awaitStored(path string) {
 	defer admin.Close()
 	s.await("the journal to hold the backlog", func() bool {
 		time.Sleep(250 * time.Millisecond) // counting a large backlog takes CPU from the host
-		stats, err := admin.LocalStats(s.ctx)
-		s.check(err)
-		return len(stats) == 1 && stats[0].Waiting >= s.n
+		return s.waiting(admin) >= s.n
 	})
+}
+
+// waiting returns the number of messages in the gateway's journal.
+func (s *sample) waiting(admin *journal.Admin) int {
+	stats, err := admin.LocalStats(s.ctx)
+	s.check(err)
+	if len(stats) == 0 {
+		return 0
+	}
+	return stats[0].Waiting
 }
 
 func (s *sample) reportDisk(path string) {
@@ -197,7 +248,7 @@ func (s *sample) reportIdle(pids []int) {
 func (s *sample) idleTime() time.Duration {
 	text := os.Getenv(idleEnv)
 	if text == "" {
-		return time.Duration(float64(defaultIdle) * min(*scale, 1))
+		return scaled(defaultIdle)
 	}
 	idle, err := time.ParseDuration(text)
 	s.check(err)
