@@ -55,7 +55,8 @@
 // If a message makes the broker disconnect, the plugin isolates it, fails it and sends the rest.
 // That takes two disconnects if the broker gives a reason, and at least eight otherwise. Identical
 // messages are then refused for one minute, or ten if they are retry copies. A connection that also
-// drops while the message is held back clears the suspicion.
+// drops while the message is held back clears the suspicion. If the broker refuses a message and
+// then disconnects with the same reason code, as HiveMQ does, no other message is suspected.
 //
 // A retry copy keeps the original's properties, remaining expiry and QoS, except that QoS 0 becomes
 // 1. It is never retained, and is not sent once it has expired. Dead letters do not inherit the

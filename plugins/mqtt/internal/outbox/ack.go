@@ -4,6 +4,7 @@ package outbox
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/eclipse/paho.golang/packets"
 
@@ -62,7 +63,7 @@ func (o *Outbox) puback(e *entry, a *packet.Ack) error {
 	if e.post.QoS != 1 {
 		return violation(packets.PUBACK, a.ID, "has QoS 2")
 	}
-	o.finish(e, e.receipt(a))
+	o.finish(e, o.receipt(e, a))
 	return nil
 }
 
@@ -76,7 +77,7 @@ func (o *Outbox) pubrec(e *entry, a *packet.Ack) error {
 			return violation(packets.PUBREC, a.ID, "has too many PUBRECs")
 		}
 	case a.Code >= packet.CodeError:
-		o.finish(e, e.receipt(a))
+		o.finish(e, o.receipt(e, a))
 		return nil
 	default:
 		if !e.given {
@@ -106,8 +107,12 @@ func (o *Outbox) pubcomp(e *entry, a *packet.Ack) error {
 	return nil
 }
 
-func (e *entry) receipt(a *packet.Ack) pluginapi.Receipt {
+// receipt converts a PUBACK or PUBREC to the receipt of e, and records the reason code of a refusal.
+func (o *Outbox) receipt(e *entry, a *packet.Ack) pluginapi.Receipt {
 	if a.Code >= packet.CodeError {
+		if !slices.Contains(o.refusedWith, a.Code) {
+			o.refusedWith = append(o.refusedWith, a.Code)
+		}
 		return pluginapi.Refused(refusal(e, a))
 	}
 	r := pluginapi.Confirmed()

@@ -44,7 +44,7 @@ func (o *Outbox) sendBirth() {
 }
 
 func (o *Outbox) ackBirth(a *packet.Ack) {
-	if r := o.birth.unacked.receipt(a); r.Fault != nil {
+	if r := o.receipt(o.birth.unacked, a); r.Fault != nil {
 		o.failBirth(r)
 	}
 	o.birth.unacked = nil

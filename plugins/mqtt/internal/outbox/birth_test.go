@@ -68,3 +68,16 @@ func TestBirthThatEndsConnectionsCostsNoMessage(t *testing.T) {
 		r.want(good, 0)
 	})
 }
+
+func TestDisconnectAfterARefusedBirthCostsNoMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newBirthRig(t)
+		good := r.add(1)
+		for range isolateAfter + giveUpScore {
+			r.up(Server{})
+			r.ack(packets.PUBACK, birthID, packet.CodeNotAuthorized)
+			r.disconnect(EndRejected, packet.CodeNotAuthorized)
+		}
+		r.want(good, 0)
+	})
+}

@@ -163,11 +163,14 @@ func (r *rig) up(s Server) {
 
 func (r *rig) down() { r.endAs(EndByServer) }
 
-func (r *rig) endAs(end End) {
+func (r *rig) endAs(end End) { r.disconnect(end, packet.CodeSuccess) }
+
+// disconnect ends the connection with a DISCONNECT that has the given reason code.
+func (r *rig) disconnect(end End, code byte) {
 	r.w.mu.Lock()
 	r.w.dead = true
 	r.w.mu.Unlock()
-	r.o.Down(r.w, end)
+	r.o.Down(r.w, end, code)
 }
 
 // sent returns the packets written since the last call, one per line.

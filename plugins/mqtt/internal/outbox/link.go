@@ -3,6 +3,7 @@
 package outbox
 
 import (
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/pluginapi"
@@ -70,12 +71,17 @@ func (o *Outbox) withdraw() {
 	}
 }
 
-// Down ends a link.
-func (o *Outbox) Down(l Link, end End) {
+// Down ends a link. code is the reason code of the broker's DISCONNECT, or 0 if it sent none.
+func (o *Outbox) Down(l Link, end End, code byte) {
 	o.mu.Lock()
 	if o.link != l {
 		o.mu.Unlock()
 		return
+	}
+	// HiveMQ refuses a forbidden message and then disconnects with the same code. That message has
+	// its receipt, and the unconfirmed ones are not to blame.
+	if slices.Contains(o.refusedWith, code) {
+		end = EndOther
 	}
 	o.unlink(end)
 	o.giveUp()
@@ -94,6 +100,7 @@ func (o *Outbox) unlink(end End) {
 	written := o.link.Written()
 	o.confirmWritten(written)
 	o.unwritten = nil
+	o.refusedWith = nil
 	o.endBirth(end)
 	o.blame(written, end)
 	o.suspect.endIsolation(o)

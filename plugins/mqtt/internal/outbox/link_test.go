@@ -169,7 +169,7 @@ func TestDeadLink(t *testing.T) {
 	r.add(1)
 	r.want(i, 0)
 	r.down()
-	r.o.Down(r.w, EndByServer) // a second Down must be harmless
+	r.o.Down(r.w, EndByServer, packet.CodeSuccess) // a second Down must be harmless
 	r.o.Flush()
 	dead := r.w
 	late := func() {

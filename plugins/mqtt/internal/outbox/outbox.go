@@ -108,6 +108,8 @@ type Outbox struct {
 	strays    int  // the number of unexpected PUBRECs on the current link
 	releasing bool // PUBRELs for an earlier process's QoS 2 messages were sent on this link
 	birth     birth
+	// refusedWith holds the distinct reason codes with which the broker has refused messages on this link.
+	refusedWith []byte
 
 	queue     list     // messages that await PUBACK or PUBREC
 	next      *entry   // the first queued message that has not been passed to the link

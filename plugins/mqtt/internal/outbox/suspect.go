@@ -44,7 +44,7 @@ type End uint8
 
 // The kinds of disconnect.
 const (
-	EndOther    End = iota // the disconnect is unrelated to any message
+	EndOther    End = iota // the disconnect is unrelated to any unconfirmed message
 	EndReset               // TCP reset
 	EndByServer            // closed by the broker, without a specific reason
 	EndRejected            // a DISCONNECT whose reason code blames a published message

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
 // After three disconnects without an ack, the outbox sends one message at a time. It fails the message that
@@ -251,6 +252,54 @@ func TestRejectedMessageDoesNotBlockOthers(t *testing.T) {
 		r.want(before, pluginapi.ReceiptConfirmed)
 		r.want(bad, pluginapi.ReceiptUnknown)
 		r.want(after, pluginapi.ReceiptConfirmed)
+	})
+}
+
+// HiveMQ refuses a forbidden message and then disconnects. By that time, the next message has been sent.
+func TestDisconnectThatRepeatsARefusalCostsNoOtherMessage(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		qos     byte
+		ack     byte
+		refusal byte
+		want    pluginapi.ReceiptStatus
+	}{
+		{"PUBACK", 1, packets.PUBACK, packet.CodeNotAuthorized, 0},
+		{"PUBREC", 2, packets.PUBREC, packet.CodeNotAuthorized, 0},
+		{"refusal with another code", 1, packets.PUBACK, packet.CodeQuota, pluginapi.ReceiptUnknown},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t, Config{})
+				r.up(Server{})
+				forbidden := r.add(tt.qos)
+				next := r.add(1)
+				for range isolateAfter {
+					r.down()
+					r.up(Server{Present: true})
+				}
+				r.ack(tt.ack, 1, tt.refusal)
+				r.disconnect(EndRejected, packet.CodeNotAuthorized)
+				r.want(forbidden, pluginapi.ReceiptRefused)
+				r.want(next, tt.want)
+			})
+		})
+	}
+}
+
+func TestRefusalOnAnEarlierConnectionExcusesNoDisconnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{})
+		r.up(Server{})
+		r.add(1)
+		bad := r.add(1)
+		r.ack(packets.PUBACK, 1, packet.CodeNotAuthorized)
+		for range 3 {
+			r.want(bad, 0)
+			r.disconnect(EndRejected, packet.CodeNotAuthorized)
+			r.up(Server{})
+		}
+		r.want(bad, pluginapi.ReceiptUnknown)
 	})
 }
 

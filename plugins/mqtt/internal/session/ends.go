@@ -12,18 +12,19 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// endOf classifies a disconnect by how likely it is that one of our publishes caused it.
-func endOf(err error) outbox.End {
+// endOf classifies a disconnect by how likely it is that one of our publishes caused it. It also returns
+// the reason code of the broker's DISCONNECT, or 0 if there was none.
+func endOf(err error) (end outbox.End, code byte) {
 	if r, ok := errors.AsType[*client.ReasonError](err); ok {
-		return endOfCode(r.Code)
+		return endOfCode(r.Code), r.Code
 	}
 	switch {
 	case errors.Is(err, client.ErrLost), errors.Is(err, io.ErrUnexpectedEOF):
-		return outbox.EndByServer
+		return outbox.EndByServer, 0
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return outbox.EndReset
+		return outbox.EndReset, 0
 	}
-	return outbox.EndOther
+	return outbox.EndOther, 0
 }
 
 func endOfCode(code byte) outbox.End {

@@ -182,7 +182,8 @@ func (h *handler) Progress(*client.Link) { h.out.Flush() }
 
 func (h *handler) Down(l *client.Link, err error) {
 	h.subs.down()
-	h.out.Down(l, endOf(err))
+	end, code := endOf(err)
+	h.out.Down(l, end, code)
 	h.in.Down(l)
 	if !errors.Is(err, client.ErrClosed) {
 		h.c.State(false, err.Error())
