@@ -27,3 +27,24 @@ func TestBirthReplacesRetainedWill(t *testing.T) {
 	servicetest.Expect(t, "after a reconnect", status.Strings(2), "status offline", "status online")
 	servicetest.Expect(t, "retained", b.Subscribe(1, []string{"status"}).Strings(1), "status online")
 }
+
+func TestCloseTriggersOnlyAWillThatReplacesTheBirth(t *testing.T) {
+	t.Parallel()
+	for willTopic, want := range map[string][]string{
+		"status":  {"status online", "status offline"},
+		"crashed": {"status online"},
+	} {
+		t.Run(willTopic, func(t *testing.T) {
+			t.Parallel()
+			b := shared.For(t)
+			watcher := b.Subscribe(1, []string{"status", "crashed"})
+			set := settingsFor(b.URL(), b.Name(clientID))
+			set.Will = &settings.Will{Topic: b.Name(willTopic), Payload: "offline", Retain: true}
+			set.Birth = &settings.Birth{Topic: b.Name("status"), Payload: "online", Retain: true}
+			second := registration(t, b.Name("t"), settings.SubscribeOptions{Connection: "second"})
+			opened(t, set, usage(second)).close()
+			b.Await(2, "Received DISCONNECT from "+clientID)
+			servicetest.Expect(t, "messages", watcher.Drain(), want...)
+		})
+	}
+}

@@ -150,7 +150,7 @@ func (c *conn) leave(rt *route) {
 func (c *conn) ReportLink(report func(pluginapi.LinkState)) { c.links.report(report) }
 
 // Close fails pending requests, waits for unconfirmed publishes and disconnects. If
-// the host has died, the broker publishes the will.
+// the host has died, or the will has the birth message's topic, the broker publishes the will.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	again := c.closed

@@ -50,7 +50,7 @@ type Settings struct {
 	// 30s.
 	ConnectTimeout core.Duration `json:"connect_timeout,omitempty" default:"30s" min:"100ms" max:"10m" doc:"Timeout for a connection attempt, shared equally among the URLs."`
 	// Will is the last-will message.
-	Will *Will `json:"will,omitempty" doc:"Message that the broker publishes after a crash or lost connection."`
+	Will *Will `json:"will,omitempty" doc:"Message that the broker publishes after a crash or lost connection. If it has the topic of birth, a shutdown triggers it too."`
 	// TLSCA is a PEM file of trusted authorities. The default is the system's roots. It is read at
 	// each connect, as TLSCert and TLSKey are. The system's roots are read only once.
 	TLSCA string `json:"tls_ca,omitempty" doc:"PEM file of trusted authorities; defaults to the system's roots."`
@@ -90,7 +90,8 @@ type Birth struct {
 }
 
 // Will is a message that the broker publishes if the client disappears without a
-// graceful shutdown.
+// graceful shutdown. If it has the topic of [Birth], a graceful shutdown triggers it too,
+// after the last publish. Delay applies in both cases.
 type Will struct {
 	Topic   string `json:"topic" required:"true" doc:"Topic of the will."`                                 // required
 	Payload string `json:"payload,omitempty" doc:"Payload, as a string."`                                  // at most 65,535 bytes

@@ -137,10 +137,20 @@ func (s *Session) Close(ctx context.Context, abandoned bool) error {
 	}
 	err = errors.Join(err, s.out.Close(ctx))
 	if !abandoned {
-		err = errors.Join(err, s.client.Close(ctx))
+		err = errors.Join(err, s.disconnect(ctx))
 	}
 	s.in.Close()
 	return err
+}
+
+// disconnect closes the client. It triggers a will that shares the birth message's topic, because that
+// topic would otherwise keep showing the service as online.
+func (s *Session) disconnect(ctx context.Context) error {
+	will, birth := s.c.Client.Connect.WillMessage, s.c.Outbox.Birth
+	if will != nil && birth != nil && will.Topic == birth.Message.Name {
+		return s.client.CloseWithWill(ctx)
+	}
+	return s.client.Close(ctx)
 }
 
 // handler implements [client.Handler].
