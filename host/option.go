@@ -153,7 +153,8 @@ func WithWaitingLimits(messages int, bytes int64) Option {
 
 // WithPublishWindow limits each endpoint's unconfirmed publishes, by count and by
 // bytes. A quarter is reserved for retry copies and dead letters, so both values
-// must be at least 4. The defaults are 1024 messages and 8 MiB.
+// must be at least 4. The defaults are 1024 messages and 8 MiB. Up to 16 slow
+// destinations each get a further window of this size.
 func WithPublishWindow(messages int, bytes int64) Option {
 	return Option{name: "WithPublishWindow", location: caller(), set: func(o *options) *problem {
 		o.publishWindowMessages, o.publishWindowBytes = messages, bytes

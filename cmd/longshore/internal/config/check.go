@@ -23,6 +23,9 @@ func check(f *File) []Problem {
 	c := &checker{file: f, reported: map[string]bool{}}
 	c.checkJournal()
 	c.checkEndpoints()
+	if f.PublishWindow != nil {
+		c.checkWindow("publish_window")
+	}
 	c.checkDefaults("defaults", f.Defaults)
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {
 		c.checkDefaults("endpoints."+name+".defaults", f.Endpoints[name].Defaults)
@@ -60,6 +63,13 @@ func (c *checker) checkEndpoints() {
 			continue
 		}
 		first = name
+	}
+}
+
+// checkWindow checks that the window at path sets a limit.
+func (c *checker) checkWindow(path string) {
+	if !c.has(path+".messages") && !c.has(path+".bytes") {
+		c.fail(path, "set messages, bytes or both", "sets no limit")
 	}
 }
 

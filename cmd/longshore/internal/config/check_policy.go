@@ -19,8 +19,8 @@ func (c *checker) checkPolicy(path string, p *Policy) {
 	if p.ByKey != "" && p.ByTopic != nil && *p.ByTopic {
 		c.fail(path+".by_topic", "keep one of them", "contradicts by_key")
 	}
-	if w := path + ".window"; p.Window != nil && !c.has(w+".messages") && !c.has(w+".bytes") {
-		c.fail(w, "set messages, bytes or both", "sets no limit")
+	if p.Window != nil {
+		c.checkWindow(path + ".window")
 	}
 	b := p.CircuitBreaker
 	if b != nil && b.Pause > 0 && b.Longest > 0 && b.Longest < b.Pause {

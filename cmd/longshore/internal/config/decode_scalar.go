@@ -65,6 +65,9 @@ func (d *decoder) decodeInt(n *yaml.Node, path, s string, v reflect.Value, f fie
 	got, ok := settingvalue.Int(s)
 	if f.format == formatSize {
 		fix = "use a positive size such as 4096, 10MB or 1GiB"
+		if lowest > 1 {
+			fix = fmt.Sprintf("use a size of at least %d bytes, such as 4096, 10MB or 1GiB", lowest)
+		}
 		got, ok = settingvalue.Size(s)
 	}
 	if !f.required {

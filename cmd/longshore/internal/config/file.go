@@ -17,6 +17,7 @@ type File struct {
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
 	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
 	MemoryBudget  *int64               `json:"memory_budget" format:"size" env:"true" doc:"Memory for the service and its plugins together, such as 256MiB, or 0 for no budget. Default: the container's limit, or else GOMEMLIMIT for each process." min:"0" without:"the default"`
+	PublishWindow *PublishWindow       `json:"publish_window" doc:"Limit on each endpoint's unconfirmed publishes. Lower it for a slow link. A quarter is reserved for retry copies and dead letters. Up to 16 slow destinations each get a further window of this size."`
 	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. They can be in UTF-8 or UTF-16. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
@@ -28,6 +29,12 @@ type File struct {
 // Title returns the name under which the console shows the service.
 func (f *File) Title() string {
 	return cmp.Or(f.ServiceName, f.Journal.Storage().Service, filepath.Base(f.name))
+}
+
+// PublishWindow limits each endpoint's unconfirmed publishes. Unset limits are zero.
+type PublishWindow struct {
+	Messages int32 `json:"messages" doc:"Maximum number of unconfirmed publishes. Default: 1024." min:"4" without:"1024"`
+	Bytes    int64 `json:"bytes" format:"size" doc:"Maximum unconfirmed bytes, such as 128KiB. A larger message is still sent. Default: 8MiB." min:"4" without:"8 MiB"`
 }
 
 // Endpoint is one configured transport.

@@ -12,6 +12,7 @@
 package service
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"os"
@@ -22,6 +23,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
+)
+
+// The defaults of [host.WithPublishWindow]. It needs both limits, but a file may set only one.
+const (
+	defaultPublishMessages = 1024
+	defaultPublishBytes    = 8 << 20
 )
 
 // Options configures Build.
@@ -58,6 +65,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	}
 	if f.MemoryBudget != nil {
 		opts = append(opts, host.WithMemoryBudget(*f.MemoryBudget))
+	}
+	if w := f.PublishWindow; w != nil {
+		opts = append(opts, host.WithPublishWindow(cmp.Or(int(w.Messages), defaultPublishMessages), cmp.Or(w.Bytes, defaultPublishBytes)))
 	}
 	h := host.New(opts...)
 	endpoints := make(map[string]*host.Endpoint, len(f.Endpoints))
