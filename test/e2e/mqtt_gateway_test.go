@@ -5,9 +5,16 @@
 package e2e
 
 import (
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/hivemq"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/bulk"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -96,5 +103,57 @@ func TestGatewayDrainsABacklogBehindABadTopic(t *testing.T) {
 			s.uplink.Resume()
 			s.checkDrain(topic)
 		})
+	}
+}
+
+// HiveMQ disconnects the gateway each time that it refuses a message.
+func TestGatewayDrainsABacklogToHiveMQDespiteAForbiddenTopic(t *testing.T) {
+	t.Parallel()
+	const topics, perTopic, forbidden = 20, 20, "sensors/7"
+	central := hivemq.Start(t, "site1/"+forbidden)
+	var mu sync.Mutex
+	got := map[string][]string{}
+	distinct := 0
+	bulk.Listen(t, "mqtt://"+central.Address, "site1/sensors/#", func(topic string, payload []byte) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !slices.Contains(got[topic], string(payload)) { // a message in flight at a disconnect may repeat
+			got[topic] = append(got[topic], string(payload))
+			distinct++
+		}
+	})
+
+	s := newSiteWithUplink(t, central.Address)
+	s.startGateway()
+	s.uplink.Await(proxy.ToClient, proxy.Connack, 1) // booting offline would take seconds longer
+	s.uplink.Refuse()
+	s.uplink.Cut()
+	want := map[string][]string{}
+	for ; s.sent < topics*perTopic; s.sent++ {
+		topic, payload := fmt.Sprint("sensors/", s.sent%topics), strconv.Itoa(s.sent)
+		s.devices.Publish(topic, []byte(payload), false)
+		if topic != forbidden {
+			want["site1/"+topic] = append(want["site1/"+topic], payload)
+		}
+	}
+	s.devices.Flush()
+	s.awaitStored(s.sent)
+	s.uplink.Resume()
+
+	waittest.Until(t, "the allowed messages arrive", func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return distinct >= (topics-1)*perTopic
+	})
+	s.gateway.terminate()
+	for _, topic := range s.deadTopics() {
+		if topic != forbidden {
+			t.Errorf("a message on %s was dead-lettered", topic)
+		}
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if diff := cmp.Diff(got, want); diff != "" {
+		t.Errorf("messages by topic (-got +want):\n%s", diff)
 	}
 }

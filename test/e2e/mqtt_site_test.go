@@ -50,18 +50,27 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	local := mosquitto.Start(t, mosquitto.Config{Quiet: true, DefaultLimits: true})
 	central := mosquitto.Start(t, mosquitto.Config{
 		Quiet: true, DefaultLimits: true,
 		Users: map[string]string{"site1": "secret", "reader": "secret"},
 		ACL:   []string{"user site1", "topic write site1/sensors/room/#", "topic write " + statusTopic, "user reader", "topic read #"},
 	})
-	s := &site{
-		t: t, journalPath: filepath.Join(t.TempDir(), "journal.db"), central: central,
-		localLink: proxy.Start(t, local.Address()), uplink: proxy.Start(t, central.Address()),
-		devices: bulk.Connect(t, local.URL()), ledger: &siteLedger{t: t, mayRepeat: map[int]int{}, arrivals: map[int]int{}},
-	}
+	s := newSiteWithUplink(t, central.Address())
+	s.central = central
+	s.ledger = &siteLedger{t: t, mayRepeat: map[int]int{}, arrivals: map[int]int{}}
 	bulk.Listen(t, "mqtt://reader:secret@"+central.Address(), "site1/#", s.ledger.record)
+	return s
+}
+
+// newSiteWithUplink returns a site that forwards to the broker at the given address. Its fields
+// central and ledger are nil, so the caller must check what arrives.
+func newSiteWithUplink(t *testing.T, address string) *site {
+	local := mosquitto.Start(t, mosquitto.Config{Quiet: true, DefaultLimits: true})
+	s := &site{
+		t: t, journalPath: filepath.Join(t.TempDir(), "journal.db"),
+		localLink: proxy.Start(t, local.Address()), uplink: proxy.Start(t, address),
+		devices: bulk.Connect(t, local.URL()),
+	}
 
 	guide, err := os.ReadFile("../../docs/guides/gateway.md")
 	s.check(err)

@@ -40,15 +40,16 @@ type Broker struct {
 	WebSocketURL string
 }
 
-// Start starts a broker on loopback and stops it when the test ends.
-func Start(tb testing.TB) Broker {
+// Start starts a broker on loopback and stops it when the test ends. If a client publishes to one
+// of the forbidden topics, the broker refuses the message and then disconnects that client.
+func Start(tb testing.TB, forbidden ...string) Broker {
 	tb.Helper()
 	var b Broker
-	daemon.Start(tb, b.setup)
+	daemon.Start(tb, func(s *daemon.Server) error { return b.setup(s, forbidden) })
 	return b
 }
 
-func (b *Broker) setup(s *daemon.Server) error {
+func (b *Broker) setup(s *daemon.Server, forbidden []string) error {
 	root, err := programtest.ModuleRoot()
 	if err != nil {
 		return err
@@ -72,6 +73,7 @@ func (b *Broker) setup(s *daemon.Server) error {
 	}
 	cmd := exec.Command("java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir="+s.Dir,
 		"-cp", jars+"/*", filepath.Join(root, "internal/testkit/hivemq/Launcher.java"), s.Dir)
+	cmd.Args = append(cmd.Args, forbidden...)
 	cmd.Dir = s.Dir
 	s.Command = func() *exec.Cmd { return cmd } // the broker is never restarted
 	s.Ready = s.HasLogged("HiveMQ is ready")
