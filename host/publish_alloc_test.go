@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"unsafe"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
@@ -95,6 +96,14 @@ func TestPublishingAllocates(t *testing.T) {
 	}
 	if got := testing.AllocsPerRun(2000, func() { _, _ = m.PublishAsync(ctx, message) }); got > 1+most {
 		t.Errorf("PublishAsync of a message in order: %v allocations, want one", got)
+	}
+}
+
+// Each PublishAsync allocates a Pending, so its size decides how often the garbage collector runs.
+func TestPendingIsSmall(t *testing.T) {
+	const most = 512 // one of Go's size classes; larger objects also need a header and are slower to scan
+	if got := unsafe.Sizeof(Pending{}); got > most {
+		t.Errorf("a Pending has %d bytes, want at most %d; shrink publish.Item or publishOp", got, most)
 	}
 }
 

@@ -135,8 +135,8 @@ func (o *Outgoing) ScheduleName() string {
 type Receipt struct {
 	ID       uint64
 	Status   ReceiptStatus
-	Fault    *core.Fault
 	Unrouted bool
+	Fault    *core.Fault
 	Position []byte
 }
 

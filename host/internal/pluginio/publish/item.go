@@ -16,25 +16,28 @@ import (
 type Item struct {
 	Out      frame.Outgoing   // the window sets ID
 	Caps     *core.Publishing // the destination's capabilities; if nil, the Delayer is not used
-	Kind     Kind
-	More     bool // more publishes follow, so this one may wait briefly to share their frame
 	Receiver Receiver
 	Token    uint64 // passed to Receiver
+	// Tries is set for a message from the journal. After Send, read it with Window.Tries.
+	Tries stored.Tries
+
+	// The one-byte fields are adjacent to avoid padding, because each PublishAsync allocates an Item.
+
+	Kind Kind
+	More bool // more publishes follow, so this one may wait briefly to share their frame
 	// Waits makes the publish wait instead of failing while the plugin is down or disconnected.
 	// ResendUnknown extends that to a publish that may already have been sent.
 	Waits, ResendUnknown bool
 	// Fixed means that the destination does not depend on the message. With Waits, the publish also waits
 	// while that destination is failing.
 	Fixed bool
-	// Tries is set for a message from the journal. After Send, read it with Window.Tries.
-	Tries stored.Tries
 
 	stage      stage
 	checked    bool
 	abandoned  bool          // Cancel was called after the publish was sent
 	resent     bool          // an earlier try may have been sent
 	connected  bool          // the plugin has had a connection during the latest try
-	advanced   time.Time     // when an earlier publish last got a receipt
+	advanced   time.Duration // the value of Window.answeredAt when an earlier publish last got a receipt
 	receipt    frame.Receipt // the receipt, kept because Leave can be called before the Receiver gets it
 	window     *usage        // the window that counts this publish while it is in flight
 	seq        uint64        // a sequence number that keeps waiting publishes in order

@@ -36,15 +36,23 @@ func (w *Window) Advanced(p *Item) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.stage == stageNew || p.stage == stageDone { // the caller owns p's message, so it must not be read
-		return p.advanced
+		return w.timeAt(p.advanced)
 	}
 	switch d := w.destinationOf(p); {
 	case d != nil && d.slow && (p.list == &d.queued || p.stage == stageJoined):
 		return d.answeredAt
 	case p.list == &w.others, p.list == &w.copies, p.stage == stageJoined:
-		return w.answeredAt
+		return w.timeAt(w.answeredAt)
 	}
-	return p.advanced
+	return w.timeAt(p.advanced)
+}
+
+// timeAt converts an offset from the window's creation to a time. An offset of 0 gives the zero time.
+func (w *Window) timeAt(offset time.Duration) time.Time {
+	if offset == 0 {
+		return time.Time{}
+	}
+	return w.created.Add(offset)
 }
 
 // sweep runs once a second while publishes are in flight or destinations are tracked.
@@ -85,7 +93,7 @@ func (w *Window) startSweeper() {
 
 // mayBeCut reports whether a destination may be silent only because the link is dropping all packets.
 func (w *Window) mayBeCut(d *destination) bool {
-	othersAnswer := w.answeredAt.After(d.answeredAt.Add(2 * sweepInterval)) // both times are only accurate to one sweep
+	othersAnswer := w.timeAt(w.answeredAt).After(d.answeredAt.Add(2 * sweepInterval)) // both times are only accurate to one sweep
 	return !othersAnswer && time.Since(d.answeredAt) < cutNoticed
 }
 
@@ -132,7 +140,8 @@ func (w *Window) noteAdvance(slow map[*destination]bool) {
 	if c == nil || c.firstAnswered == 0 {
 		return
 	}
-	w.answeredAt = time.Now()
+	now := time.Now()
+	w.answeredAt = now.Sub(w.created)
 	for p := c.ready.first; p != nil; p = p.next { // these publishes have not been written to the stream yet
 		p.advanced = w.answeredAt
 	}
@@ -146,7 +155,7 @@ func (w *Window) noteAdvance(slow map[*destination]bool) {
 	}
 	for d := range slow {
 		if !overtaken[d] {
-			d.answeredAt = w.answeredAt
+			d.answeredAt = now
 		}
 	}
 	c.firstAnswered = 0

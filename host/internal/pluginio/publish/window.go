@@ -77,7 +77,7 @@ type Window struct {
 	outage       outage
 	lastSeq      uint64
 	used         usage
-	answeredAt   time.Time // the time of the latest sweep that found a new receipt
+	answeredAt   time.Duration // when a sweep last found a new receipt, relative to created; 0 if none has
 	flights      map[uint64]*flight
 	lastFlight   uint64 // the latest ID that Leave assigned; starts at random, to differ from other processes' IDs
 	destinations map[string]*destination
