@@ -13,7 +13,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
-	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -87,7 +86,9 @@ func (p *publisher) free(c *publishCall) {
 		c.bytes = nil
 	}
 	clear(c.headers)
-	c.op.reset()
+	if c.op.publisher != nil { // only Publish submits c.op, and clearing it is costly
+		c.op.reset()
+	}
 	p.calls.Put(c)
 }
 
@@ -198,7 +199,9 @@ func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *fra
 	if p.ordered != nil {
 		p.ordered.push(op)
 	}
-	op.entry = publish.Item{Out: *out, Caps: caps, Receiver: op}
+	// op.entry is still zero. A composite literal would be built on the stack and then copied whole.
+	op.entry.Out = *out
+	op.entry.Caps, op.entry.Receiver = caps, op
 	return dest.endpoint.window.Send(&op.entry), nil
 }
 
