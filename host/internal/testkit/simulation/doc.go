@@ -46,10 +46,18 @@
 //
 // # Gateways
 //
-// Some seeds run a gateway instead: one host that reads a broker like Mosquitto, which drops its
-// overflow, and forwards over an uplink that is slow or gets cut. The files gateway*_test.go model
-// both plugins and both brokers, so the checks know exactly which receipts a fault has lost.
+// Some seeds run a gateway instead: one or two hosts that read a broker like Mosquitto, which drops
+// its overflow, and forward over an uplink that is slow, stalls or gets cut. The files gateway*_test.go
+// model both plugins and both brokers, so the checks know exactly which receipts a fault has lost.
 // Fixed scenarios run the same model with Mosquitto's real limits.
+//
+// A link is "stuck" while its plugin is disconnected, or has had no receipt for 10 seconds. A publish
+// may repeat only in these cases:
+//
+//   - A disconnect or a kill lost its receipt, or a kill left its message in both the source and the journal.
+//   - Its receipt did not come within the shutdown timeout.
+//   - Its link was stuck during a shutdown, and its message was neither acked nor in the journal.
+//   - Its link was stuck, and a second replica could claim its entry.
 //
 // # Moves
 //
@@ -70,10 +78,7 @@
 //
 // # Known failures
 //
-// Two rare cases fail a check. Neither loses or reorders a message.
-//
-//   - A publish is confirmed after its message has moved to the journal. Only memory holds that
-//     receipt, so a graceful restart sends the message again (seed 962074).
-//   - After a long freeze, a message reaches the host with little of its lease left. The lease can
-//     end before the host extends it, and the key then waits for one more lease (seed 4006369).
+// One rare case fails a check, although it neither loses nor reorders a message. After a long freeze,
+// a message reaches the host with little of its lease left. The lease can end before the host extends
+// it, and the key then waits for one more lease (seed 4006369).
 package simulation

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -17,14 +18,16 @@ import (
 const (
 	// drainDelay is how long a working uplink may go without sending a publish that waits in the journal.
 	drainDelay = 2 * time.Second
-	// probeInterval is the shortest time between two probes of an uplink that is down.
-	probeInterval = 5 * time.Second
+	// probeInterval is the time between two probes of an uplink that is down. A probe is a single entry.
+	probeInterval = 30 * time.Second
 	// returnTime is how long the host may take after a disconnect to release its claims on journal entries.
-	returnTime = holdTime + probeInterval
+	returnTime = holdTime + 5*time.Second
 	// recordTime is how long the host may take to ack a confirmed message, or to remove its entry.
 	recordTime = time.Second
 	// accessesPerTry is the number of journal accesses per publish attempt: one to claim the entry, one to release it.
 	accessesPerTry = 2
+	// leastBackoff is the first retry delay of host.WithServiceDefaults, less its jitter. It doubles with each attempt.
+	leastBackoff = 850 * time.Millisecond
 )
 
 // arrival is a publish that the remote broker has accepted.
@@ -77,35 +80,51 @@ func (j attemptWatcher) WriteLocal(ctx context.Context, b localretry.Batch) erro
 	return nil
 }
 
+// sharedWatcher is an attemptWatcher that replicas share.
+type sharedWatcher struct {
+	attemptWatcher
+	store shared.Store
+}
+
+func (j sharedWatcher) Shared() shared.Store { return j.store }
+
 func (g *gateway) journalChanged(c memjournal.Change) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.readingIn(c.Message.Payload)
+	by := g.replicas[slices.IndexFunc(g.replicas, func(replica *gatewayReplica) bool { return replica.name == c.Replica })]
 	g.note(r, "is "+string(c.Action))
+	if g.DirectFrom > 0 && g.now() >= g.DirectFrom {
+		g.fail(checkDirect, r, "is %s at %v, although the link has long caught up", c.Action, g.now())
+	}
+	r.claimedBy = nil
 	switch c.Action {
 	case memjournal.Stored:
 		g.stores++
+		g.entries++
 		r.entries++
 		r.storedAs = g.stores
 	case memjournal.Removed:
+		g.entries--
 		r.entries--
 	case memjournal.DeadLettered:
 		r.deadLettered = true
 	case memjournal.Claimed:
 		r.wasClaimed = true
-		g.countAccess(r)
+		r.claimedBy = by
+		g.countAccess(r, by.offline)
 	default:
-		g.countAccess(r)
+		g.countAccess(r, by.offline)
 	}
 }
 
-func (g *gateway) countAccess(r *reading) {
+func (g *gateway) countAccess(r *reading, o *offline) {
 	switch {
-	case g.offline == nil || g.now() < g.offline.since+returnTime:
+	case o == nil || g.now() < o.since+returnTime:
 	case r.retryAccess > 0:
 		r.retryAccess--
 	default:
-		g.offline.accesses++
+		o.accesses++
 	}
 }
 
@@ -119,9 +138,9 @@ func (g *gateway) excuseRetry(failed *reading) {
 }
 
 // excuseKill allows duplicates of the messages whose completion a killed host had no time to record.
-func (g *gateway) excuseKill() {
+func (g *gateway) excuseKill(killed *gatewayReplica) {
 	for _, r := range g.readings {
-		unacked, stored := slices.Contains(g.source.unacked, r), r.entries > 0
+		unacked, stored := slices.Contains(killed.source.unacked, r), r.entries > 0
 		if unacked && stored {
 			r.twins++
 		}
@@ -131,24 +150,25 @@ func (g *gateway) excuseKill() {
 	}
 }
 
-func (g *gateway) goOffline() {
-	if g.offline == nil {
-		g.offline = &offline{since: g.now()}
+func (g *gateway) goOffline(replica *gatewayReplica) {
+	if replica.offline == nil {
+		replica.offline = &offline{since: g.now()}
 	}
 }
 
 // goOnline ends a simulated network outage. It fails the test if the host read or rewrote journal entries
 // more often during the outage than its periodic publish attempts (probes) require.
-func (g *gateway) goOnline() {
-	if g.offline == nil {
+func (g *gateway) goOnline(replica *gatewayReplica) {
+	if replica.offline == nil {
 		return
 	}
-	length := g.now() - g.offline.since
-	probes := int(length/probeInterval) + len(g.Stops)
-	if n := g.offline.accesses; n > probes*accessesPerTry {
+	length := g.now() - replica.offline.since
+	groups := 1 + min(len(g.Forbidden), 1) + len(g.Breaking) // a topic that has failed is probed separately
+	probes := groups * (1 + int(length/probeInterval) + len(g.Stops))
+	if n := replica.offline.accesses; n > probes*accessesPerTry {
 		g.fail(checkQuiet, nil, "entries were read or rewritten %d times in %v offline, which allows %d probes", n, length, probes)
 	}
-	g.offline = nil
+	replica.offline = nil
 }
 
 // awaitsUplink reports whether the message is in the journal, and needs only to be published.
@@ -158,16 +178,126 @@ func (r *reading) awaitsUplink() bool {
 
 // watchDrain checks that the host keeps sending journaled messages to the plugin while the connection works.
 func (u *uplink) watchDrain() {
-	g, s := u.g, u.socket
-	oldest := slices.IndexFunc(g.readings, (*reading).awaitsUplink)
-	s.drained = false
-	u.carry(drainDelay, func() {
-		draining := s.drained || slices.ContainsFunc(u.pending(), func(p *post) bool { return p.entries > 0 })
-		if oldest >= 0 && !draining && u.p.running.Err() == nil {
+	g, since := u.g, u.g.now()
+	isOurs := func(r *reading) bool {
+		return r.awaitsUplink() && (r.claimedBy == nil || r.claimedBy == u.p.replica)
+	}
+	oldest := slices.IndexFunc(g.readings, isOurs)
+	u.carry(since+drainDelay, func() {
+		draining := g.drainedAt >= since || slices.ContainsFunc(g.replicas, (*gatewayReplica).sendsStored)
+		if oldest >= 0 && !draining && u.isRunning() {
 			g.fail(checkDrain, g.readings[oldest], "waits at %v, and no stored publish was sent for %v", g.now(), drainDelay)
 		}
 		u.watchDrain()
 	})
+}
+
+// sendsStored reports whether the replica's plugin has the publish of a journaled message.
+func (replica *gatewayReplica) sendsStored() bool {
+	return replica.uplink != nil && slices.ContainsFunc(replica.uplink.pending(), func(p *post) bool { return p.entries > 0 })
+}
+
+// countRefusal notes that the remote broker has refused a publish. That must use an attempt and start a backoff,
+// unless the message has a second owner.
+func (g *gateway) countRefusal(p *post) {
+	if p.twins+p.releases > 0 {
+		p.refusals = 0
+		return
+	}
+	p.refusals++
+	p.refusedAt = g.now()
+}
+
+// forgetRefusals is called when a process ends, because it may not have recorded its latest refusals.
+func (g *gateway) forgetRefusals() {
+	for _, r := range g.readings {
+		r.refusals = 0
+	}
+}
+
+// checkBackoff checks that a message that reaches the plugin has waited since its last refusal.
+func (g *gateway) checkBackoff(r *reading) {
+	if r.refusals == 0 {
+		return
+	}
+	waited, backoff := g.now()-r.refusedAt, leastBackoff<<(r.refusals-1)
+	if waited < backoff {
+		g.fail(checkRefusals, r, "was tried again %v after refusal %d, and its backoff is at least %v", waited, r.refusals, backoff)
+	}
+}
+
+// checkMoving checks that the disconnects of a broker that hangs up leave time for the healthy messages.
+func (g *gateway) checkMoving() {
+	oldest := g.oldestHealthy()
+	if oldest == nil {
+		return
+	}
+	since := max(g.movedAt, oldest.publishedAt)
+	for _, c := range g.Cuts {
+		if c.At < g.now() {
+			since = max(since, c.end())
+		}
+	}
+	if g.now() > g.linkTime(since, g.hangUpAllowance()) {
+		g.fail(checkHealthy, oldest, "waits at %v, and no message was confirmed for %v", g.now(), g.now()-since)
+	}
+}
+
+// oldestHealthy returns the oldest message that only the link keeps from being confirmed, or nil.
+func (g *gateway) oldestHealthy() *reading {
+	blocked := make(map[string]bool) // the topics that wait for a retry under KeepOrder
+	for _, r := range g.readings {
+		switch {
+		case r.publishedAt == 0, r.confirmedAt > 0, !r.unfinished():
+		case !r.isGood(), r.failsOnce:
+			blocked[r.topic] = g.KeepOrder
+		case !blocked[r.topic]:
+			return r
+		}
+	}
+	return nil
+}
+
+// hangUpAllowance returns how long refusals may keep healthy messages from the link. Each forbidden message
+// may end connections until its backoff is longer than a round of them all.
+func (g *gateway) hangUpAllowance() time.Duration {
+	forbidden := len(g.Forbidden)
+	if g.KeepOrder { // they share a topic, so only the oldest is tried
+		forbidden = 1
+	}
+	round := time.Duration(forbidden) * (reconnectDelay + g.transferTime() + 2*g.Latency)
+	allowance := drainDelay + round
+	for backoff := leastBackoff; backoff < round+drainDelay; backoff *= 2 {
+		allowance += round
+	}
+	return allowance
+}
+
+// disturb notes a fault after which new messages may overtake the ones that have yet to arrive.
+func (g *gateway) disturb() {
+	g.disturbed = true
+	for _, r := range g.readings {
+		if r.publishedAt > 0 && !r.arrived {
+			r.mayBeOvertaken = true
+		}
+	}
+}
+
+// checkOvertaking checks that an arriving message overtakes no earlier one of its remote topic, unless a fault
+// other than slowness explains that. A retry has no place in the order.
+func (g *gateway) checkOvertaking(r *reading) {
+	if !g.slownessKeepsOrder() || r.arrived || r.failures > 0 {
+		return
+	}
+	for _, earlier := range g.readings[:r.number] {
+		if earlier.arrived || earlier.dropped || earlier.mayBeOvertaken || !earlier.isGood() {
+			continue
+		}
+		if g.Output == "forward" || earlier.topic == r.topic {
+			g.fail(checkSlowOrder, earlier, "was overtaken by %s at %v", r.name(), g.now())
+			return
+		}
+	}
 }
 
 func (g *gateway) checkResult() {
@@ -184,13 +314,19 @@ func (g *gateway) checkResult() {
 	for _, r := range g.readings {
 		g.checkEnding(r)
 		arrivals, connections := len(sockets[r]), len(slices.Compact(sockets[r]))
-		if arrivals > 1+r.resends+r.twins || arrivals > connections+r.twins {
-			g.fail(checkResends, r, "arrived %d times on %d connections, and the faults excuse %d repeats", arrivals, connections, r.resends+r.twins)
+		copies := r.twins + r.releases
+		if arrivals > 1+r.resends+copies || arrivals > connections+copies {
+			g.fail(checkResends, r, "arrived %d times on %d connections, and the faults excuse %d repeats", arrivals, connections, r.resends+copies)
 		}
 	}
-	if g.KeepOrder {
+	if g.DirectFrom > 0 && g.stores == 0 {
+		g.fail(checkDirect, nil, "no message was stored, so the scenario tests nothing: lengthen its stall")
+	}
+	switch {
+	case g.Replicas > 1: // replicas keep no order between them
+	case g.KeepOrder:
 		g.checkTopicOrder(firsts)
-	} else {
+	default:
 		g.checkStoredOrder(firsts)
 	}
 }
@@ -198,7 +334,7 @@ func (g *gateway) checkResult() {
 func (g *gateway) checkEnding(r *reading) {
 	switch {
 	case r.dropped: // the loss was reported when the source dropped the message
-	case r.entries > 0 || slices.Contains(g.source.unacked, r) || slices.Contains(g.source.queued, r):
+	case r.unfinished():
 		g.fail(checkForwards, r, "never finished")
 	case r.deadLettered && r.isGood():
 		g.fail(checkLetters, r, "was dead-lettered")
@@ -250,9 +386,18 @@ func (g *gateway) tally() tally {
 		}
 		if g.KeepOrder {
 			t.add(checkKeyOrder, r.name())
-		} else if r.storedAs > 0 {
+		} else if r.storedAs > 0 && g.Replicas == 1 {
 			t.add(checkOldestFirst, r.name())
 		}
+		if g.slownessKeepsOrder() && !r.mayBeOvertaken {
+			t.add(checkSlowOrder, r.name())
+		}
+	}
+	if len(g.Forbidden) > 0 {
+		t.add(checkRefusals, "")
+	}
+	if g.HangsUp {
+		t.add(checkHealthy, "")
 	}
 	if g.stores > 0 {
 		t.add(checkDrain, "")
@@ -267,7 +412,7 @@ func (g *gateway) tally() tally {
 func (g *gateway) report() string {
 	var report strings.Builder
 	fmt.Fprintf(&report, "gateway: %+v\n%d messages made %d arrivals\n", g.gatewayPlan, g.Messages, len(g.arrivals))
-	for _, c := range checks {
+	for _, c := range append(slices.Clone(checks), checkDirect) {
 		if len(g.problems[c]) == 0 {
 			continue
 		}

@@ -14,11 +14,21 @@ import (
 // The capabilities of MQTT at QoS 1, with a persistent session.
 var (
 	mqttSession    = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Order: core.OrderTotal, Exclusive: true}
+	mqttShared     = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Order: core.OrderNone}
 	mqttPublishing = core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Drops: true}
 )
 
+// profile returns the capabilities of the subscription. Replicas use a shared subscription.
+func (g *gateway) profile() core.Capabilities {
+	if g.Replicas > 1 {
+		return mqttShared
+	}
+	return mqttSession
+}
+
 // gatewayPlugin is the transport of either endpoint of a gateway.
 type gatewayPlugin struct {
+	profile core.Capabilities
 	connect func() (pluginapi.Conn, error)
 }
 
@@ -28,9 +38,9 @@ func (gatewayPlugin) Describe() pluginapi.Spec {
 
 func (t gatewayPlugin) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return t, nil }
 
-func (gatewayPlugin) Inspect(u pluginapi.Usage) pluginapi.Inspection {
+func (t gatewayPlugin) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	return pluginapi.Inspection{
-		Registrations: slices.Repeat([]pluginapi.RegistrationReport{{Profiles: []core.Capabilities{mqttSession}}}, len(u.Registrations)),
+		Registrations: slices.Repeat([]pluginapi.RegistrationReport{{Profiles: []core.Capabilities{t.profile}}}, len(u.Registrations)),
 		Destinations:  slices.Repeat([]pluginapi.TargetReport{{Publishing: mqttPublishing}}, len(u.Destinations)),
 	}
 }
@@ -64,22 +74,28 @@ func (b *localBroker) send(receiveMaximum int) {
 func (b *localBroker) disconnect() { b.wake, b.unread = nil, len(b.unacked) }
 
 func (g *gateway) publish() {
-	time.Sleep(firstReadingAt)
 	for _, r := range g.readings {
-		g.locked(func() {
-			if len(g.source.queued) == g.SourceLimit {
-				r.dropped = true
-				g.fail(checkOverflow, r, "was dropped")
-				return
-			}
-			g.note(r, "is published to "+r.topic)
-			g.source.queued = append(g.source.queued, r)
-			g.source.send(g.SourceLimit)
-		})
-		if (r.number+1)%g.Burst == 0 {
-			time.Sleep(time.Duration(g.Burst) * g.Interval)
-		}
+		time.Sleep(g.publishTime(r.number) - g.now())
+		g.locked(func() { g.enqueue(r) })
 	}
+}
+
+// enqueue gives a new message to its replica's session. The caller holds g.mu.
+func (g *gateway) enqueue(r *reading) {
+	b := &r.replica.source
+	if len(b.queued) == g.SourceLimit {
+		r.dropped = true
+		g.fail(checkOverflow, r, "was dropped")
+		return
+	}
+	g.note(r, "is published to "+r.topic)
+	if r.replica.offline == nil && g.entries == 0 && r.replica.uplink.isRunning() {
+		g.disturbed = false
+	}
+	r.publishedAt = g.now()
+	r.mayBeOvertaken = g.disturbed
+	b.queued = append(b.queued, r)
+	b.send(g.SourceLimit)
 }
 
 // localConn is a connection to the local broker. It lasts as long as its process.
@@ -96,15 +112,15 @@ func (localConn) Publish(context.Context, []pluginapi.Outgoing, func(int, plugin
 }
 
 func (c localConn) Subscribe(context.Context, pluginapi.Registration) (pluginapi.Subscription, error) {
-	g := c.p.g
+	g, b := c.p.g, &c.p.replica.source
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := c.p.life.Err(); err != nil {
 		return nil, err
 	}
-	g.source.wake = make(chan struct{}, 1)
-	g.source.send(g.SourceLimit)
-	return localSubscription{c.p, g.source.wake}, nil
+	b.wake = make(chan struct{}, 1)
+	b.send(g.SourceLimit)
+	return localSubscription{c.p, b.wake}, nil
 }
 
 type localSubscription struct {
@@ -112,7 +128,9 @@ type localSubscription struct {
 	wake chan struct{}
 }
 
-func (localSubscription) Profiles() []core.Capabilities { return []core.Capabilities{mqttSession} }
+func (s localSubscription) Profiles() []core.Capabilities {
+	return []core.Capabilities{s.p.g.profile()}
+}
 
 func (localSubscription) Close(context.Context) error { return nil }
 
@@ -130,7 +148,7 @@ func (s localSubscription) Receive(ctx context.Context, room pluginapi.Room) (pl
 }
 
 func (s localSubscription) take(room pluginapi.Room) (taken []pluginapi.Delivery) {
-	g, b := s.p.g, &s.p.g.source
+	g, b := s.p.g, &s.p.replica.source
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for s.p.life.Err() == nil && b.unread > 0 && len(taken) < room.Messages && room.Bytes > 0 {
@@ -145,13 +163,14 @@ func (s localSubscription) take(room pluginapi.Room) (taken []pluginapi.Delivery
 
 // Settle treats every verdict as an ack, because the profile allows no other.
 func (s localSubscription) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
-	g, b := s.p.g, &s.p.g.source
+	g, b := s.p.g, &s.p.replica.source
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if s.p.life.Err() == nil {
 		for _, v := range verdicts {
 			i := slices.Index(b.unacked, v.Handle.(*reading))
 			g.note(b.unacked[i], "is acked")
+			b.unacked[i].acked = true
 			b.unacked = slices.Delete(b.unacked, i, i+1)
 		}
 		b.send(g.SourceLimit)

@@ -20,47 +20,69 @@ import (
 )
 
 const (
-	firstReadingAt  = time.Second
-	gatewayAttempts = 3
+	firstReadingAt = time.Second
+	// shutdownTimeout is that of host.WithServiceDefaults.
+	shutdownTimeout = 20 * time.Second
 	// commitTime is how long a write to the gateway's journal takes.
 	commitTime = 5 * time.Millisecond
 )
 
-// gateway is one run of a host that reads a local broker and forwards over an unreliable uplink.
+// gateway is one run of a service that reads a local broker and forwards over an unreliable uplink.
 type gateway struct {
 	gatewayPlan
 	began    time.Time
 	db       *memjournal.Database
 	readings []*reading
+	replicas []*gatewayReplica
 
-	mu       sync.Mutex // also guards the readings; never held during a call to the host or the database
-	source   localBroker
-	arrivals []arrival // the publishes that the remote broker has accepted
-	stores   int       // the number of entries ever added to the journal
-	offline  *offline  // nil while the uplink's plugin has a connection
+	mu       sync.Mutex // also guards the readings and replicas; never held during a call to the host or the database
+	arrivals []arrival  // the publishes that the remote broker has accepted
+	stores   int        // the number of entries ever added to the journal
+	entries  int        // the number of entries in the journal now
 	events   []history.Event
 	problems map[check][]problem
+
+	disturbed bool          // a fault may reorder messages, until the link works and the journal is empty
+	drainedAt time.Duration // when a journaled message last got a receipt
+	movedAt   time.Duration // when a message was last confirmed, or a fault other than a refusal last delayed them
+}
+
+// gatewayReplica is the state of a replica that outlasts its processes.
+type gatewayReplica struct {
+	name    string
+	source  localBroker
+	uplink  *uplink  // the plugin of its latest process; nil until one has connected
+	offline *offline // nil while the uplink's plugin has a connection
 }
 
 // reading is one sensor message, and what has happened to it.
 type reading struct {
 	number                         int
 	topic                          string
+	replica                        *gatewayReplica // the one that the source gives it to
 	failsOnce, forbidden, breaking bool
 
 	runs, failures int
 	attemptsUsed   int
+	publishedAt    time.Duration
 	dropped        bool
+	acked          bool
+	arrived        bool
 	deadLettered   bool
 	entries        int // how many journal entries the message has now
 	storedAs       int // the order in which the message was stored in the journal: 1 for the first
 	wasClaimed     bool
-	awaits         bool // its journal entry has Awaits set, unless it was stored while in flight on a slow link
+	claimedBy      *gatewayReplica // nil while its entry is unclaimed
+	awaits         bool            // its journal entry has Awaits set
 	confirmedAt    time.Duration
+	refusals       int // the refusals in a row that must each have used an attempt
+	refusedAt      time.Duration
+	mayBeOvertaken bool // a fault other than slowness struck before it arrived
 
 	// Counts of the faults that allow duplicates or extra work.
 	resends     int // the message arrived, but a fault lost the receipt
 	twins       int // a kill left the message in both the journal and the source
+	releases    int // its publish was pending on a stuck link, so another replica could claim its entry
 	suspicions  int // a connection broke with the message in flight, before any publish was confirmed
 	retryAccess int // reads and writes of its journal entry that an ordinary retry explains
 }
@@ -69,6 +91,9 @@ func (r *reading) name() string { return fmt.Sprint("m", r.number) }
 
 // isGood reports whether the remote broker accepts the message.
 func (r *reading) isGood() bool { return !r.forbidden && !r.breaking }
+
+// unfinished reports whether the source or the journal still has a message that was published.
+func (r *reading) unfinished() bool { return r.entries > 0 || !r.acked && !r.dropped }
 
 func (g *gateway) encode(r *reading) core.Message {
 	return core.Message{Name: r.topic, Payload: fmt.Appendf(nil, "%-*d", g.Size, r.number)}
@@ -86,9 +111,12 @@ func (g *gateway) readingIn(payload []byte) *reading {
 // runGateway carries out a plan and checks the result. It must run in a synctest bubble.
 func runGateway(p gatewayPlan) *gateway {
 	g := &gateway{gatewayPlan: p, began: time.Now(), db: memjournal.New(), problems: map[check][]problem{}}
+	for i := range p.Replicas {
+		g.replicas = append(g.replicas, &gatewayReplica{name: fmt.Sprint("r", i)})
+	}
 	for i := range p.Messages {
 		r := &reading{
-			number: i, topic: fmt.Sprint("sensors/", i%p.Topics),
+			number: i, topic: fmt.Sprint("sensors/", i%p.Topics), replica: g.replicas[i%p.Replicas],
 			failsOnce: slices.Contains(p.FailOnce, i), forbidden: slices.Contains(p.Forbidden, i), breaking: slices.Contains(p.Breaking, i),
 		}
 		if r.forbidden {
@@ -100,19 +128,24 @@ func runGateway(p gatewayPlan) *gateway {
 
 	var input sync.WaitGroup
 	input.Go(g.publish)
-	running := g.start()
+	var running []*gatewayProcess
+	for _, replica := range g.replicas {
+		running = append(running, g.start(replica))
+	}
 	for _, s := range p.Stops {
 		time.Sleep(s.At - g.now())
-		running.stop(s.Kill)
+		running[0].stop(s.Kill)
 		time.Sleep(restartDelay)
-		running = g.start()
+		running[0] = g.start(g.replicas[0])
 	}
 	input.Wait()
 	for _, c := range p.Cuts {
 		time.Sleep(c.end() - g.now())
 	}
 	g.awaitIdle()
-	running.stop(false)
+	for _, process := range running {
+		process.stop(false)
+	}
 	time.Sleep(time.Hour) // let the timers of killed hosts expire, so that any remaining goroutine is a leak
 	g.checkResult()
 	return g
@@ -140,16 +173,14 @@ func (g *gateway) awaitIdle() {
 	deadline := g.now() + settleLimit + time.Duration(g.Messages)*(g.transferTime()+2*g.Latency)
 	for busy := true; busy && g.now() < deadline; {
 		time.Sleep(pollInterval)
-		g.locked(func() {
-			busy = len(g.source.queued)+len(g.source.unacked) > 0 ||
-				slices.ContainsFunc(g.readings, func(r *reading) bool { return r.entries > 0 })
-		})
+		g.locked(func() { busy = slices.ContainsFunc(g.readings, (*reading).unfinished) })
 	}
 }
 
 // gatewayProcess is one run of the gateway's host with its two plugins.
 type gatewayProcess struct {
 	g         *gateway
+	replica   *gatewayReplica
 	host      *host.Host
 	journal   *memjournal.Journal
 	publisher *host.Publisher[[]byte] // used only if Output is "with-name"
@@ -159,13 +190,24 @@ type gatewayProcess struct {
 	running  context.Context // done once its shutdown has begun
 	shutDown context.CancelFunc
 	exited   chan struct{}
+	// deadline is when the process was killed, or when its shutdown times out. The host must record all
+	// earlier receipts. g.mu guards it.
+	deadline time.Duration
 }
 
-func (g *gateway) start() *gatewayProcess {
-	p := &gatewayProcess{g: g, exited: make(chan struct{})}
+// note adds an event of this process to the history. r may be nil. The caller holds g.mu.
+func (p *gatewayProcess) note(r *reading, text string) {
+	if p.g.Replicas > 1 {
+		text += " (" + p.replica.name + ")"
+	}
+	p.g.note(r, text)
+}
+
+func (g *gateway) start(replica *gatewayReplica) *gatewayProcess {
+	p := &gatewayProcess{g: g, replica: replica, exited: make(chan struct{}), deadline: forever}
 	p.life, p.die = context.WithCancel(context.Background())
 	p.running, p.shutDown = context.WithCancel(p.life)
-	p.journal = g.db.Open("gateway", func(_ context.Context, call memjournal.Call, transact func()) error {
+	p.journal = g.db.Open(replica.name, func(_ context.Context, call memjournal.Call, transact func()) error {
 		transact()
 		if call == memjournal.CallWriteLocal {
 			time.Sleep(commitTime)
@@ -173,7 +215,7 @@ func (g *gateway) start() *gatewayProcess {
 		return nil
 	})
 	p.declare()
-	g.locked(func() { g.note(nil, "the host starts") })
+	g.locked(func() { p.note(nil, "the host starts") })
 	go func() {
 		defer close(p.exited)
 		err := p.host.Run(p.running)
@@ -187,15 +229,19 @@ func (g *gateway) start() *gatewayProcess {
 func (p *gatewayProcess) declare() {
 	g := p.g
 	options := []host.Option{host.WithLogger(slog.New(slog.NewTextHandler(p, nil))), host.WithMemoryBudget(g.Budget)}
-	if g.NoJournal {
+	switch {
+	case g.NoJournal:
 		options = append(options, host.WithDefaults(host.LocalRetries()))
-	} else {
+	case g.Replicas > 1:
+		journal := sharedWatcher{attemptWatcher{p.journal, g}, p.journal.Shared()}
+		options = append(options, host.WithServiceDefaults(), host.WithJournal(journal))
+	default:
 		options = append(options, host.WithServiceDefaults(), host.WithJournal(attemptWatcher{p.journal.Alone(), g}))
 	}
 	p.host = host.New(options...)
-	local := p.host.Endpoint("local", host.Plugin{InProcess: gatewayPlugin{p.connectLocal}}, nil)
-	remote := p.host.Endpoint("uplink", host.Plugin{InProcess: gatewayPlugin{p.connectUplink}, Optional: true}, nil)
-	rules := []host.Rule{host.Workers(g.Workers), host.MaxAttempts(gatewayAttempts)}
+	local := p.host.Endpoint("local", host.Plugin{InProcess: gatewayPlugin{g.profile(), p.connectLocal}}, nil)
+	remote := p.host.Endpoint("uplink", host.Plugin{InProcess: gatewayPlugin{g.profile(), p.connectUplink}, Optional: true}, nil)
+	rules := []host.Rule{host.Workers(g.Workers), host.MaxAttempts(g.Attempts)}
 	if g.KeepOrder {
 		rules = append(rules, host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder())
 	}
@@ -235,11 +281,12 @@ func (p *gatewayProcess) recordRun(r *reading, attempt int) error {
 	r.attemptsUsed = max(r.attemptsUsed, attempt-1)
 	if r.failsOnce && r.runs == 1 {
 		r.failures++
+		r.mayBeOvertaken = true
 		g.excuseRetry(r)
-		g.note(r, "fails in its handler")
+		p.note(r, "fails in its handler")
 		return errHandler
 	}
-	g.note(r, fmt.Sprint("runs attempt ", attempt))
+	p.note(r, fmt.Sprint("runs attempt ", attempt))
 	return nil
 }
 
@@ -247,7 +294,7 @@ func (p *gatewayProcess) recordRun(r *reading, attempt int) error {
 func (p *gatewayProcess) Write(line []byte) (int, error) {
 	if *showHistory && p.life.Err() == nil {
 		_, withoutTime, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
-		p.g.locked(func() { p.g.note(nil, withoutTime) })
+		p.g.locked(func() { p.note(nil, withoutTime) })
 	}
 	return len(line), nil
 }
@@ -256,19 +303,27 @@ func (p *gatewayProcess) Write(line []byte) (int, error) {
 func (p *gatewayProcess) stop(kill bool) {
 	g := p.g
 	if !kill {
-		g.locked(func() { g.note(nil, "the host shuts down") })
-		p.shutDown()
+		g.locked(func() {
+			p.note(nil, "the host shuts down")
+			p.deadline = g.now() + shutdownTimeout
+			p.shutDown()
+			g.disturb()
+		})
 		<-p.exited
 	}
 	p.journal.Kill()
 	g.locked(func() {
 		p.die()
-		g.note(nil, "the process ends")
+		p.note(nil, "the process ends")
 		if kill {
-			g.excuseKill()
+			p.deadline = g.now()
+			g.excuseKill(p.replica)
 		}
-		g.source.disconnect()
-		g.goOffline()
+		g.disturb()
+		g.forgetRefusals()
+		g.movedAt = g.now()
+		p.replica.source.disconnect()
+		g.goOffline(p.replica)
 	})
 	p.host.Abort()
 }

@@ -14,6 +14,10 @@ import (
 const (
 	keepAliveTimeout = 90 * time.Second
 	reconnectDelay   = 500 * time.Millisecond
+	// closePoll is short, so that Close does not use up the time that a shutdown has left.
+	closePoll = 10 * time.Millisecond
+	// stuckAfter is how long a link may give no receipts before the host counts it as stuck.
+	stuckAfter = 10 * time.Second
 )
 
 // The limits of a plugin that queues publishes while disconnected. They follow plugins/mqtt/internal/outbox.
@@ -44,6 +48,7 @@ type uplink struct {
 
 	socket       *socket // nil without a connection
 	lostAt       time.Duration
+	silentSince  time.Duration // the time of the last receipt, or of the first publish after an idle period
 	queued       []*post
 	blockedUntil map[*reading]time.Duration
 }
@@ -55,7 +60,7 @@ type socket struct {
 	cutAt     time.Duration // the time from which the connection carries no data in either direction
 	closed    bool          // the broker has closed the connection
 	confirmed bool          // the broker has confirmed a publish on this connection
-	drained   bool          // a journaled message got its receipt since the last watchDrain
+	refused   bool          // the broker has closed the connection because of a publish that it refused
 }
 
 // post is one publish in the plugin.
@@ -63,9 +68,14 @@ type post struct {
 	*reading
 	done        func(pluginapi.Receipt)
 	fromJournal bool
-	sent        bool // the publish was sent at least once
-	arrived     bool // the publish reached the broker on the current connection
+	sent        bool          // the publish was sent at least once
+	accepted    bool          // the publish reached the broker on the current connection
+	receiptAt   time.Duration // when its receipt is due on the current connection
 	breaks      int
+
+	// These are set by excuseStuck.
+	abandoned bool // a shutdown may have left the message to the source
+	released  bool // another replica may have claimed its entry
 }
 
 // nextCut returns the uplink's current outage, or else its next one.
@@ -78,17 +88,32 @@ func (g *gateway) nextCut() cut {
 	return cut{At: forever}
 }
 
+// linkTime returns when the uplink will have worked for d, counting from start. Stalls do not count.
+func (g *gateway) linkTime(start, d time.Duration) time.Duration {
+	end := start + d
+	for _, s := range g.Stalls {
+		if start < s.end() && s.At < end {
+			end += s.end() - max(start, s.At)
+		}
+	}
+	return end
+}
+
 func (p *gatewayProcess) connectUplink() (pluginapi.Conn, error) {
 	if p.g.nextCut().At <= p.g.now() {
 		return nil, errOffline
 	}
 	u := &uplink{g: p.g, p: p, steps: make(chan func()), blockedUntil: map[*reading]time.Duration{}}
 	u.open, u.close = context.WithCancel(p.life)
+	p.g.locked(func() { p.replica.uplink = u })
 	go func() {
 		for u.open.Err() == nil {
 			select {
 			case step := <-u.steps:
-				u.g.locked(step)
+				u.g.locked(func() {
+					u.excuseStuck()
+					step()
+				})
 			case <-u.open.Done():
 			}
 			for _, f := range u.callbacks {
@@ -96,10 +121,13 @@ func (p *gatewayProcess) connectUplink() (pluginapi.Conn, error) {
 			}
 			u.callbacks = nil
 		}
-		u.g.locked(u.dropSocket)
+		u.g.locked(u.exit)
 	}()
 	return u, nil
 }
+
+// isRunning reports whether the plugin exists, and its host has not begun to shut down.
+func (u *uplink) isRunning() bool { return u != nil && u.p.running.Err() == nil }
 
 // do passes a step to the uplink's goroutine.
 func (u *uplink) do(step func()) {
@@ -111,10 +139,10 @@ func (u *uplink) do(step func()) {
 
 func (u *uplink) after(d time.Duration, step func()) { time.AfterFunc(d, func() { u.do(step) }) }
 
-// carry runs a step after d, if the current connection still works then.
-func (u *uplink) carry(d time.Duration, step func()) {
+// carry runs a step at the given time, if the current connection still works then.
+func (u *uplink) carry(at time.Duration, step func()) {
 	s := u.socket
-	u.after(d, func() {
+	u.after(at-u.g.now(), func() {
 		if u.socket == s && u.g.now() < s.cutAt {
 			step()
 		}
@@ -145,7 +173,7 @@ func (u *uplink) Close(ctx context.Context) ([]byte, error) {
 	for {
 		var pending int
 		u.g.locked(func() { pending = len(u.pending()) })
-		if pending == 0 || u.open.Err() != nil || !sleep(ctx, pollInterval) {
+		if pending == 0 || u.open.Err() != nil || !sleep(ctx, closePoll) {
 			return nil, ctx.Err()
 		}
 	}
@@ -160,7 +188,11 @@ func (u *uplink) pending() []*post {
 }
 
 func (u *uplink) accept(p *post) {
-	u.g.note(p.reading, "reaches the plugin")
+	u.p.note(p.reading, "reaches the plugin")
+	u.g.checkBackoff(p.reading)
+	if len(u.queued) == 0 && u.socket != nil && len(u.socket.inFlight) == 0 {
+		u.silentSince = u.g.now()
+	}
 	p.fromJournal = p.wasClaimed && p.awaits
 	switch {
 	case u.g.now() < u.blockedUntil[p.reading]:
@@ -175,11 +207,12 @@ func (u *uplink) accept(p *post) {
 
 func (u *uplink) answer(p *post, r pluginapi.Receipt) {
 	if r.Fault != nil {
-		u.g.note(p.reading, "fails in the plugin: "+r.Fault.Message)
+		u.p.note(p.reading, "fails in the plugin: "+r.Fault.Message)
 	} else {
-		u.g.note(p.reading, "is confirmed")
+		u.p.note(p.reading, "is confirmed")
 		p.confirmedAt = u.g.now()
-		if u.p.running.Err() != nil { // the host is shutting down, and may already have given up on this receipt
+		u.g.movedAt = u.g.now()
+		if u.missesShutdown(p) {
 			p.resends++
 		}
 	}
@@ -216,10 +249,11 @@ func (u *uplink) send() {
 	for len(u.queued) > 0 && len(s.inFlight) < g.Window {
 		p := u.queued[0]
 		u.queued = u.queued[1:]
-		p.sent, p.arrived = true, false
+		p.sent, p.accepted = true, false
 		s.inFlight = append(s.inFlight, p)
-		s.busyUntil = max(s.busyUntil, g.now()) + g.transferTime()
-		u.carry(s.busyUntil+g.Latency-g.now(), func() { u.arrive(p) })
+		s.busyUntil = g.linkTime(max(s.busyUntil, g.now()), g.transferTime())
+		p.receiptAt = g.linkTime(s.busyUntil, 2*g.Latency)
+		u.carry(g.linkTime(s.busyUntil, g.Latency), func() { u.arrive(p) })
 	}
 }
 
@@ -229,17 +263,32 @@ func (u *uplink) arrive(p *post) {
 	switch {
 	case s.closed:
 	case p.breaking:
-		g.note(p.reading, "breaks the connection")
+		u.p.note(p.reading, "breaks the connection")
 		s.closed = true
 		p.breaks++
-		u.carry(g.Latency, u.disconnect)
+		u.carry(p.receiptAt, u.disconnect)
 	case p.forbidden:
-		u.carry(g.Latency, func() { u.receive(pluginapi.Refused(errForbidden)) })
+		s.closed = g.HangsUp
+		u.carry(p.receiptAt, func() { u.refuse(p) })
 	default:
-		g.note(p.reading, "arrives")
+		u.p.note(p.reading, "arrives")
+		p.accepted = true
+		g.checkOvertaking(p.reading)
 		p.arrived = true
 		g.arrivals = append(g.arrivals, arrival{p.reading, s, p.fromJournal})
-		u.carry(g.Latency, func() { u.receive(pluginapi.Confirmed()) })
+		u.carry(p.receiptAt, func() { u.receive(pluginapi.Confirmed()) })
+	}
+}
+
+// refuse gives a forbidden publish its receipt. A broker that hangs up then ends the connection.
+func (u *uplink) refuse(p *post) {
+	u.receive(pluginapi.Refused(errForbidden))
+	u.g.countRefusal(p)
+	u.g.disturb()
+	if u.g.HangsUp {
+		u.g.checkMoving()
+		u.socket.refused = true
+		u.disconnect()
 	}
 }
 
@@ -249,7 +298,10 @@ func (u *uplink) receive(r pluginapi.Receipt) {
 	p := s.inFlight[0]
 	s.inFlight = s.inFlight[1:]
 	s.confirmed = s.confirmed || r.Fault == nil
-	s.drained = s.drained || p.entries > 0
+	u.silentSince = u.g.now()
+	if p.entries > 0 {
+		u.g.drainedAt = u.g.now()
+	}
 	u.answer(p, r)
 	u.send()
 }
@@ -271,16 +323,20 @@ func (u *uplink) connect() {
 			u.disconnect()
 		}
 	})
-	g.note(nil, "the uplink is connected")
-	g.goOnline()
+	u.p.note(nil, "the uplink is connected")
+	g.goOnline(u.p.replica)
 	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Up: true}) })
 	u.send()
 	u.watchDrain()
 }
 
 func (u *uplink) disconnect() {
-	u.g.note(nil, "the uplink is disconnected")
-	u.g.goOffline()
+	u.p.note(nil, "the uplink is disconnected")
+	u.g.goOffline(u.p.replica)
+	u.g.disturb()
+	if !u.socket.refused {
+		u.g.movedAt = u.g.now()
+	}
 	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Reason: errOffline.Message}) })
 	pending := u.pending()
 	u.dropSocket()
@@ -293,16 +349,55 @@ func (u *uplink) disconnect() {
 
 // dropSocket ends the connection. The publishes in flight may then be duplicated, or suspected of causing it.
 func (u *uplink) dropSocket() {
-	if u.socket == nil {
-		return
-	}
 	for _, p := range u.socket.inFlight {
-		if p.arrived {
+		if p.accepted {
 			p.resends++
 		}
-		if !u.socket.confirmed {
+		if !u.socket.confirmed && !u.socket.refused {
 			p.suspicions++
 		}
 	}
 	u.socket, u.lostAt = nil, u.g.now()
+}
+
+// exit ends the plugin. A publish in flight may be duplicated only if waiting would not have brought its receipt.
+func (u *uplink) exit() {
+	u.excuseStuck()
+	if s := u.socket; s != nil {
+		for _, p := range s.inFlight {
+			if p.accepted && (p.receiptAt >= s.cutAt || u.missesShutdown(p)) {
+				p.resends++
+			}
+		}
+	}
+	u.socket = nil
+	u.queued = nil
+}
+
+// missesShutdown reports whether p's receipt comes after its host may have stopped waiting for it.
+func (u *uplink) missesShutdown(p *post) bool {
+	return p.receiptAt >= u.p.deadline || p.abandoned && !p.acked && p.entries == 0
+}
+
+// isStuck reports whether the plugin is disconnected, or has waited for stuckAfter without any receipt. A
+// reconnect does not end that wait.
+func (u *uplink) isStuck() bool {
+	s := u.socket
+	return s == nil || len(s.inFlight) > 0 && u.g.now()-u.silentSince >= stuckAfter
+}
+
+// excuseStuck marks the pending publishes that the host may give up because the link is stuck.
+func (u *uplink) excuseStuck() {
+	if !u.isStuck() {
+		return
+	}
+	for _, p := range u.pending() {
+		if p.entries == 0 && !p.acked && !u.isRunning() {
+			p.abandoned = true
+		}
+		if u.g.Replicas > 1 && !p.released {
+			p.released = true
+			p.releases++
+		}
+	}
 }

@@ -40,6 +40,10 @@ const (
 	checkOldestFirst check = "stored publishes go oldest first"
 	checkQuiet       check = "an outage reads only probes"
 	checkDrain       check = "a working uplink drains the journal"
+	checkSlowOrder   check = "slowness alone reorders nothing"
+	checkRefusals    check = "a refused publish waits for its backoff"
+	checkHealthy     check = "healthy topics move between refusals"
+	checkDirect      check = "journal writes stop after a stall" // only in fixed scenarios
 	checkHalts       check = "a move halts handlers and publishes"
 	checkLeftovers   check = "a finished move leaves nothing behind"
 	checkKept        check = "a move keeps attempts and due times"
@@ -50,7 +54,7 @@ var checks = []check{
 	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes,
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
-	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain,
+	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain, checkSlowOrder, checkRefusals, checkHealthy,
 	checkHalts, checkLeftovers, checkKept, checkLate,
 }
 
