@@ -146,16 +146,17 @@ func (c *congestion) reviewFor(d *sends) *line {
 // review moves a line to its current phase. It returns false if the line has ended.
 func (c *congestion) review(l *line) bool {
 	o, unsent := c.e.outageOf(l.to, true), c.e.o.Local.Unsent(l.to)
-	silent := o.blame == fate.BlameDestination && o.silent
-	failing := o.blame != fate.BlameDependency && !silent
-	if done := !l.slow && (!l.used || unsent == local.NoneUnsent); done || failing {
+	switch {
+	case o.blame == fate.BlameDestination && o.silent: // its unconfirmed publishes return to the journal
+		l.used, l.closing = true, false
+		// The destination may never answer, so its messages' other destinations must not wait for it.
+		maps.DeleteFunc(c.lines, func(to core.Destination, other *line) bool { return other == l && to != l.to })
+	case o.blame != fate.BlameDependency, !l.slow && (!l.used || unsent == local.NoneUnsent):
 		c.end(l)
 		return false
+	default:
+		l.closing = !l.slow && unsent == local.FewUnsent && c.e.Phase() == Running
 	}
-	if silent { // the destination may never answer, so its messages' other destinations must not wait for it
-		maps.DeleteFunc(c.lines, func(to core.Destination, other *line) bool { return other == l && to != l.to })
-	}
-	l.closing = !l.slow && !silent && unsent == local.FewUnsent && c.e.Phase() == Running
 	return true
 }
 

@@ -5,6 +5,7 @@ package publish
 import (
 	"maps"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -102,12 +103,21 @@ func (w *Window) join(p *Item) bool {
 		return true
 	}
 	w.takeFlight(p, f)
-	if f.receipt.Status != frame.ReceiptConfirmed && f.blame != BlameMessage && !Suspect(p.Tries) {
+	if f.hitOutage(p) && !Suspect(p.Tries) {
 		p.resent = f.receipt.Status != frame.ReceiptRefused
 		return false
 	}
 	w.pass(p, f.receipt)
 	return true
+}
+
+// hitOutage reports whether the flight has failed for a reason that p waits out, so that p is simply sent again.
+func (f *flight) hitOutage(p *Item) bool {
+	if f.receipt.Status == frame.ReceiptConfirmed || f.blame == BlameMessage {
+		return false
+	}
+	refused := f.receipt.Status == frame.ReceiptRefused && f.receipt.Fault.Code != core.FaultUnavailable
+	return p.Fixed || f.blame == BlameConnection || !refused
 }
 
 // takeFlight records the finished publish f, made before p was stored, as the latest try of p.
