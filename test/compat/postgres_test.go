@@ -35,6 +35,18 @@ func TestPostgreSQLJournalsListAndRunTheirStoredWork(t *testing.T) {
 	})
 }
 
+func TestPostgreSQLGatewaysForwardTheirBacklog(t *testing.T) {
+	t.Parallel()
+	server := postgres.New(t, "fsync=off")
+	each(t, "releases/*/gateway-postgres.sql", func(t *testing.T, path string) { checkGatewayPostgres(t, server, filepath.Dir(path)) })
+}
+
+func checkGatewayPostgres(t *testing.T, server *postgres.Server, release string) {
+	url := restore(t, server, filepath.Join(release, "gateway-postgres.sql"))
+	j := openPostgres(t, postgres.Pool(t, url))
+	forwardBacklog(t, j, j.Admin())
+}
+
 func checkNamedPostgres(t *testing.T, server *postgres.Server, release string) {
 	url := restore(t, server, filepath.Join(release, "named-postgres.sql"))
 	j := openPostgres(t, postgres.Pool(t, url))

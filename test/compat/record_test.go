@@ -56,6 +56,8 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 		checkExport(t, release)
 		recordNamedSQLite(t, release)
 		checkNamedSQLite(t, release)
+		recordGatewaySQLite(t, release)
+		checkGatewaySQLite(t, release)
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
 		server := postgres.New(t, "fsync=off")
@@ -65,6 +67,8 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 		checkInbox(t, server, release)
 		recordNamedPostgres(t, server, release)
 		checkNamedPostgres(t, server, release)
+		recordGatewayPostgres(t, server, release)
+		checkGatewayPostgres(t, server, release)
 		recordQueue(t, server, release)
 		recordMove(t, server, release)
 		checkMove(t, server, release)
