@@ -30,11 +30,13 @@ type earlierRelease struct {
 	name         string // its tag or commit
 	queueSchema  int
 	ignoresMoves bool
+	ignoresWaits bool // it predates retries that await a destination
 }
 
 var earlierReleases = []earlierRelease{
-	{name: "e1704c4b", queueSchema: 1, ignoresMoves: true},
-	{name: "2fb84b73", queueSchema: 2},
+	{name: "e1704c4b", queueSchema: 1, ignoresMoves: true, ignoresWaits: true},
+	{name: "2fb84b73", queueSchema: 2, ignoresWaits: true},
+	{name: "5af14141", queueSchema: 4},
 }
 
 // rolloutFile is the service file of a replica whose journal and queue share a database. Its small prefetch
@@ -61,8 +63,10 @@ func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 		t.Run(release.name, func(t *testing.T) {
 			programs := buildRelease(t, release.name, "postgres")
 			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
-			t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
 			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
+			if release.ignoresWaits {
+				t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
+			}
 		})
 	}
 }
