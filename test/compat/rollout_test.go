@@ -30,7 +30,7 @@ type earlierRelease struct {
 	name         string // its tag or commit
 	queueSchema  int
 	ignoresMoves bool
-	ignoresWaits bool // it predates retries that await a destination
+	ignoresWaits bool // it predates retries that await a destination, and needs SQLite format 5
 }
 
 var earlierReleases = []earlierRelease{
@@ -66,6 +66,7 @@ func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
 			if release.ignoresWaits {
 				t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
+				t.Run("rolled back gateway", func(t *testing.T) { checkRolledBackGateway(t, programs) })
 			}
 		})
 	}
