@@ -195,6 +195,9 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGr
 		q.f.mu.Unlock()
 		return false
 	}
+	if g != nil && g.probing() && len(entries) > 0 && entries[0].Claimed {
+		g = nil // the result of a newer publish must not admit more entries beside the probe
+	}
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}

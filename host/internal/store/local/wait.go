@@ -94,8 +94,11 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if l.InFlight { // the entry only waits for its receipt, so allow another claim
 		g.grow(1, time.Now())
 	}
-	l.Probe = g.limit == 1 && !g.returned.IsZero()
+	l.Probe = g.probing()
 }
+
+// probing reports whether an entry has had to wait again, and none has succeeded since.
+func (g *waitGroup) probing() bool { return g.limit == 1 && !g.returned.IsZero() }
 
 // noteResult ends the claim of an entry, and adjusts the limit to its result. g may be nil.
 func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, now time.Time) {
