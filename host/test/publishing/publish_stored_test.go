@@ -146,6 +146,24 @@ func TestPauseDoesNotKeepAReceiptFromBeingRecorded(t *testing.T) {
 	})
 }
 
+func TestLateReceiptFinishesAnEntryThatWasReleasedOnAStuckLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, settled := newForwarder(t, false), make(chan string, 9)
+		f.start(host.AfterSettle(func(_ context.Context, s host.Settled) { settled <- fmt.Sprintf("%s %v", s.Message.Payload, s.Result) }))
+		answerA, answerB := f.out.HoldReceipts("a"), f.out.HoldReceipts("b")
+		f.Send("0:ab")
+		f.After(15 * time.Second)
+		f.Sub.Pause() // so that the entry is not claimed again
+		answerA()
+		f.After(time.Second)
+		f.Expect("1 0", f.Health().Waiting, len(settled))
+		answerB()
+		f.After(time.Second)
+		f.Expect("0 1 1", f.Health().Waiting, f.Counts().Counters.Acked, len(settled))
+		f.Expect("0:ab acked", <-settled)
+	})
+}
+
 func TestShutdownRecordsAReceiptThatCameAfterTheLinkWasStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
@@ -153,10 +171,9 @@ func TestShutdownRecordsAReceiptThatCameAfterTheLinkWasStuck(t *testing.T) {
 		answerA, answerB := f.out.HoldReceipts("a"), f.out.HoldReceipts("b")
 		f.Send("0:a", "1:ab")
 		f.After(15 * time.Second)
-		f.Sub.Pause() // so that the entries are not claimed again
-		answerA()
 		f.Stop()
 		f.After(time.Second)
+		answerA()
 		answerB()
 		f.Expect("<nil>", f.Result(t))
 

@@ -112,6 +112,21 @@ func (e *Executor) AwaitReceipts(item *stream.Item) {
 	})
 }
 
+// finishReleased removes an entry whose publishes were confirmed after its release, so that a restart or another
+// replica does not repeat them. That counts as one more delivery, which is acked. The caller does not hold the lock.
+func (e *Executor) finishReleased(id string, d *Delivery) {
+	if claimed := e.o.Local.Remove(id); claimed { // the new delivery finds the receipts, and is counted instead
+		return
+	}
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.Source.CountDelivery()
+	e.tally.add(ResultAcked, false)
+	if e.o.Finished != nil {
+		e.report(&Finished{Delivery: *d, Handler: HandlerResult{Outcome: plainAck}}, ResultAcked, false)
+	}
+}
+
 // storedResult returns what is left to do for a delivery that comes from the journal after its
 // handler has succeeded. If that fails, the next attempt runs the handler.
 func (e *Executor) storedResult(item *stream.Item) HandlerResult {

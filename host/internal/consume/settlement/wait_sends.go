@@ -282,10 +282,10 @@ func (d *sends) cancel() {
 	}
 }
 
-// recorder returns the function for publish.Window.Leave. It removes the delivery's journal entry once it was
-// called for every unconfirmed publish. The caller holds d.mu.
+// recorder returns the function for publish.Window.Leave. Once it was called for every unconfirmed publish, it
+// finishes the delivery's journal entry. The caller holds d.mu.
 func (d *sends) recorder() func() {
-	queue, id := d.s.e.o.Local, d.s.item.Local.ID
+	e, id, delivery := d.s.e, d.s.item.Local.ID, d.s.Delivery // a stored delivery's memory is never reused
 	unconfirmed := new(atomic.Int64)
 	for i := range d.all {
 		if !d.all[i].confirmed() {
@@ -294,7 +294,7 @@ func (d *sends) recorder() func() {
 	}
 	return func() {
 		if unconfirmed.Add(-1) == 0 {
-			queue.Remove(id)
+			e.finishReleased(id, &delivery)
 		}
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// maxFlights limits how many receipts are kept for stored messages. Some are never collected, because an
-// operator cancels the message or another replica claims it. The limit is well above the publishes in flight.
+// maxFlights limits how many receipts are kept for stored messages. Some are never collected, because the
+// entry is removed or another replica claims it. The limit is well above the publishes in flight.
 const maxFlights = 1 << 16
 
 // flight is a publish that was in flight when its message was stored in the journal. A plugin cannot
 // cancel a publish, so the stored message uses this publish's receipt instead of being sent again.
 //
 // On a working link the entry is stored claimed, and joins its flight at once. On a stuck link the entry is
-// released, so that another replica or an operator can take it, and only the flight remembers a late receipt.
+// released, so that another replica or an operator can take it. A late confirmation then removes it.
 type flight struct {
 	joined *Item  // the stored message, while it waits for the receipt
-	record func() // notes in the journal that the publish is confirmed; nil until the entry is released
+	record func() // see Window.Leave
 
 	answered  bool
 	receipt   frame.Receipt
@@ -32,7 +32,7 @@ type flight struct {
 // Leave is like Cancel, for a message that is about to be stored in the journal. If p is in flight, Leave
 // sets p.Tries.Flight. It returns p's receipt if that has just arrived, and otherwise a timeout receipt.
 //
-// Drain calls record, unless it is nil, if p was confirmed and the stored message has not come back for the receipt.
+// If p is confirmed while no stored message waits for its receipt, the window calls record, which may be nil.
 func (w *Window) Leave(p *Item, record func()) frame.Receipt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,7 +42,7 @@ func (w *Window) Leave(p *Item, record func()) frame.Receipt {
 	if p.stage == stageSending || p.stage == stageEarly || p.stage == stageSent {
 		w.startFlight(p)
 	}
-	if f := w.flights[p.Tries.Flight]; f != nil {
+	if f := w.flights[p.Tries.Flight]; f != nil && !f.answered {
 		f.record = record
 	}
 	return TimeoutReceipt(w.cancel(p))
@@ -53,18 +53,6 @@ func (w *Window) Tries(p *Item) stored.Tries {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return p.Tries
-}
-
-// recordFlights records the confirmations that would otherwise end with this process.
-func (w *Window) recordFlights() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, f := range w.flights {
-		if f.record != nil && f.answered && f.receipt.Status == frame.ReceiptConfirmed {
-			w.mu.After(f.record)
-			f.record = nil
-		}
-	}
 }
 
 // The remaining methods need the lock.
@@ -79,7 +67,7 @@ func (w *Window) startFlight(p *Item) {
 }
 
 // endFlight handles the receipt of a publish whose message has gone to the journal. It passes the receipt to the
-// stored message if that is already waiting, and otherwise keeps the receipt for Window.join.
+// stored message if that is already waiting. Otherwise it records the receipt, and keeps it for Window.join.
 func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	f := w.flights[left.Tries.Flight]
 	f.answered, f.receipt, f.blame, f.suspicion = true, r, w.blame(r), left.Tries.Suspicion
@@ -88,7 +76,10 @@ func (w *Window) endFlight(left *Item, r frame.Receipt) {
 		if !w.suspend(p, r) && !w.deferRefused(p, r) {
 			w.pass(p, r)
 		}
+	} else if f.record != nil && r.Status == frame.ReceiptConfirmed {
+		w.mu.After(f.record)
 	}
+	f.record = nil
 }
 
 // join gives a stored message the receipt of its earlier publish, now or later. It returns false if p must be sent.

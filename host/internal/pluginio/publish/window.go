@@ -304,7 +304,6 @@ func (w *Window) Drain(ctx context.Context) int {
 		}
 		return w.counts.Missing == 0
 	})
-	w.recordFlights()
 	if err == nil && c != nil {
 		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 		defer cancel()

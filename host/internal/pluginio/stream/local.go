@@ -110,6 +110,9 @@ func (i *Item) Begin() {
 	}
 }
 
+// CountDelivery counts a local delivery that has ended without being injected.
+func (s *Source) CountDelivery() { s.status.Received++ }
+
 // Injector adds local deliveries to a subscription. One goroutine uses it, without the lock.
 type Injector struct {
 	conn   *conn

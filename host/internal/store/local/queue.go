@@ -85,10 +85,14 @@ func (q *Queue) AddDeadLetter(l dlq.Letter, key string, check *OwnerCheck, done 
 	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, check: check, done: done})
 }
 
-// Remove deletes an entry whose delivery has already ended, unless another replica has claimed it. It is only
-// for shutdown, because the entry's ordering key stays blocked.
-func (q *Queue) Remove(id string) {
-	q.add(write{op: opRemove, entry: localretry.Entry{ID: id}})
+// Remove deletes an entry whose delivery has already ended, unless another replica has claimed it. It reports
+// whether this host has claimed the entry again. As after an operator's cancel, correctKeys frees its key.
+func (q *Queue) Remove(id string) (claimed bool) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	q.f.enqueue(write{op: opRemove, queue: q, entry: localretry.Entry{ID: id}})
+	_, claimed = q.claimed[id]
+	return claimed
 }
 
 func (q *Queue) add(w write) {
