@@ -137,9 +137,9 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry, claimed claims
 			var key any
 			if e.Key != "" {
 				key = e.Key
-			} else if e.Claimed { // without a key the insert cannot be ignored, so the ID is certain
+			} else if e.ClaimedID != nil { // without a key the insert cannot be ignored, so the ID is certain
 				id := lastID + int64(done+n+1)
-				e.ID = stored.FormatID(id)
+				*e.ClaimedID = stored.FormatID(id)
 				claimed.add(queue, []int64{id})
 			}
 			due := stored.Nanos(e.Due)

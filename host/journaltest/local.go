@@ -128,12 +128,13 @@ func checkLocalClaimsAfterRestart(s *suite) {
 
 func checkAddClaimed(s *suite) {
 	added := []localretry.Entry{localEntry("late", "", 2), localEntry("keyless", "k", 1), localEntry("keyed", "", 0)}
-	added[1].Claimed = true
-	added[2].Claimed, added[2].Key = true, "dedup"
+	added[1].ClaimedID = new(string)
+	added[2].ClaimedID, added[2].Key = new(string), "dedup"
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Add: added}))
 	var claimed, unclaimed []localretry.Entry
 	for _, e := range slices.Backward(added) {
-		if e.Claimed && e.ID != "" { // a store may decline
+		if e.ClaimedID != nil && *e.ClaimedID != "" { // a store may decline
+			e.ID = *e.ClaimedID
 			claimed = append(claimed, e)
 		} else {
 			unclaimed = append(unclaimed, e)

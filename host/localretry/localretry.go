@@ -83,9 +83,9 @@ type Entry struct {
 	// Recovered means that the host that last claimed the entry crashed, possibly
 	// because of this message. Only a store that replicas share sets it.
 	Recovered bool
-	// Claimed, in Batch.Add, asks the store to claim the entry in the transaction that adds it. A store
-	// that does so sets the entry's ID in the batch. A store may decline, and leave the ID empty.
-	Claimed bool
+	// ClaimedID, if set in Batch.Add, asks the store to claim the entry in the transaction that adds it.
+	// A store that does so writes the entry's ID there. A store may decline, and leave the string empty.
+	ClaimedID *string `json:"-"`
 }
 
 // Batch is a group of writes. An ID that does not exist is ignored.

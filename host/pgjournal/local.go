@@ -41,7 +41,6 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		}
 	}
 	reschedule, rescheduled, rows := d.rescheduleLocal(batch.Reschedule)
-	toClaim := batch.Add // withoutFinished returns a copy, but the IDs must reach the caller
 	if j.repeating.Load() {
 		if batch.Add, err = d.withoutFinished(ctx, batch.Add); err != nil {
 			return err
@@ -55,7 +54,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		queueRows(b, reschedule, rows, f.args(rescheduled)...)
 		f.queueChange(b, "UPDATE longshore.entries SET "+clearClaim, true, batch.Release)
 		d.insertLocal(b, added)
-		d.claimAdded(b, f, toClaim)
+		d.claimAdded(b, f, batch.Add)
 		if deadline, ok := ctx.Deadline(); ok && addsToKey(&batch) {
 			d.failAfter(b, deadline)
 		}
@@ -177,11 +176,11 @@ func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
 
 // claimAdded adds a statement to the batch that claims the inserted entries that ask for it, and sets their IDs.
 func (d *database) claimAdded(b *pgx.Batch, f *fence, entries []localretry.Entry) {
-	byKey := make(map[string]*localretry.Entry)
+	byKey := make(map[string]*string)
 	var dedups [][]byte
 	for i := range entries {
-		if e := &entries[i]; e.Claimed && e.Key != "" {
-			byKey[e.Key] = e
+		if e := &entries[i]; e.ClaimedID != nil && e.Key != "" {
+			byKey[e.Key] = e.ClaimedID
 			dedups = append(dedups, d.dedupValue("local", e.Key))
 		}
 	}
@@ -193,7 +192,7 @@ func (d *database) claimAdded(b *pgx.Batch, f *fence, entries []localretry.Entry
 	var key string
 	queueEach(b, "UPDATE longshore.entries SET owner = $1 WHERE dedup = ANY($2) AND dedup IS NOT NULL AND owner IS NULL AND NOT held AND "+
 		isLiveSQL("$1")+" RETURNING id, key", []any{f.owner, dedups}, []any{&id, scanText(&key)}, func() {
-		byKey[key].ID = stored.FormatID(id)
+		*byKey[key] = stored.FormatID(id)
 		f.claimed = append(f.claimed, id)
 	})
 	readServerStart(b, &f.server)

@@ -59,13 +59,13 @@ func TestWaitingEntriesStayInTheirGroupAfterATakeover(t *testing.T) {
 func TestEntryThatIsAddedClaimedIsKeptFromOtherReplicasUntilATakeover(t *testing.T) {
 	a, b := twoReplicas(t)
 	batch := awaitingUplink("k")
-	batch.Add[0].Claimed, batch.Add[0].Key = true, "dedup"
+	batch.Add[0].ClaimedID, batch.Add[0].Key = new(string), "dedup"
 	succeed(t, a.WriteLocal(t.Context(), batch))
 	wantUplinkWait(t, b, 1, false)
 	equal(t, claimUplink(b), nil)
 
 	takeOver(t, a, b)
-	equal(t, claimUplink(b)[0].ID, batch.Add[0].ID)
+	equal(t, claimUplink(b)[0].ID, *batch.Add[0].ClaimedID)
 }
 
 func TestDamagedEntryLeavesItsGroup(t *testing.T) {

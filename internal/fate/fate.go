@@ -68,13 +68,13 @@ type Case struct {
 	Snoozes    int
 	SnoozeTime time.Duration // the total duration of the earlier snoozes
 
-	Outage   time.Duration // how long the outage has lasted, if that is known
-	Refused  time.Duration // with BlameDestination: how long the destination has been refusing messages
-	Chosen   bool          // with BlameDestination: the destination depends on the message, and has refused it
-	Handled  bool          // the handler has succeeded, so only its publishes are left
-	Leaving  bool          // the host must give up the delivery now, as at shutdown
-	Renewing bool          // the blocked publish is the republish that WaitInQueue asked for
-	Probe    bool          // the delivery tests an open circuit breaker, and stays unacked if it fails
+	Outage    time.Duration // how long the outage has lasted, if that is known
+	Refused   time.Duration // with BlameDestination: how long the destination has been refusing messages
+	OverQuota bool          // with BlameDestination: a full quota has refused a publish to a topic that the message chose
+	Handled   bool          // the handler has succeeded, so only its publishes are left
+	Leaving   bool          // the host must give up the delivery now, as at shutdown
+	Renewing  bool          // the blocked publish is the republish that WaitInQueue asked for
+	Probe     bool          // the delivery tests an open circuit breaker, and stays unacked if it fails
 }
 
 // Action is what happens to the message.

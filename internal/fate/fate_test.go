@@ -86,7 +86,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 		"snooze at shutdown":            {plain, queue, Case{Blame: BlameNobody, Snoozes: 2, Leaving: true}, WaitAtSource},
 		"short outage":                  {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute - 1, Outage: time.Hour, Age: time.Hour}, WaitUnacked},
 		"destination down for a minute": {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute}, WaitInJournal},
-		"full quota of a chosen topic":  {journaled, queue, Case{Blame: BlameDestination, Handled: true, Chosen: true}, WaitInJournal},
+		"full quota of a chosen topic":  {journaled, queue, Case{Blame: BlameDestination, Handled: true, OverQuota: true}, WaitInJournal},
 		"without a journal":             {plain, queue, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 		"broker unreachable":            {journaled, queue, Case{Blame: BlameConnection, Outage: time.Hour}, WaitUnacked},
 		"database down":                 {journaled, queue, Case{Blame: BlameDependency, Age: time.Hour}, WaitUnacked},

@@ -36,35 +36,34 @@ func (t dropping) Describe() pluginapi.Spec {
 }
 
 // forwarder reads a source that drops messages, and publishes each one to the topics whose one-letter
-// names follow its colon. For example, "7:ab" goes to the topics a and b.
+// names follow its colon. For example, "7:ab" goes to the topics a and b. The topic x is on a second broker.
 type forwarder struct {
 	*rig.Local
-	out    *memory.Broker
-	chosen bool // the handler chooses the topics with WithName
-	direct bool // the handler calls Publish instead of PublishWith
+	out, other *memory.Broker
+	chosen     bool // the handler chooses the topics with WithName
+	direct     bool // the handler calls Publish instead of PublishWith
 }
 
 func newForwarder(t *testing.T, chosen bool) *forwarder {
-	f := &forwarder{Local: rig.NewLocal(t, hosttest.Queue(), true), out: memtest.Broker(t), chosen: chosen}
+	f := &forwarder{Local: rig.NewLocal(t, hosttest.Queue(), true), out: memtest.Broker(t), other: memtest.Broker(t), chosen: chosen}
 	f.Wrap = f.Store.J
 	return f
 }
 
 func (f *forwarder) start(rules ...host.Rule) {
-	f.Service = rig.NewService(host.WithJournal(f.Wrap))
+	f.Service = rig.NewService(append(f.Opts, host.WithJournal(f.Wrap))...)
 	source := f.Broker.Plugin(f.Source)
 	source.InProcess = dropping{source.InProcess}
 	f.Sub = f.Endpoint("in", source, nil).Subscription("orders")
-	out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})
-	a, b := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b"))
+	out, other := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{}), rig.AttachMemory(f.Host, "other", f.other, settings.Settings{})
+	a, b, x := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b")), host.To[[]byte](f.Host, other.To("x"))
+	fixed := map[rune]*host.Publisher[[]byte]{'a': a, 'b': b, 'x': x}
 	host.Handle(f.Sub, func(ctx context.Context, m *rig.RawMessage) (err error) {
 		_, topics, _ := strings.Cut(string(m.Value), ":")
 		for _, topic := range topics {
-			p, options := a, []host.SendOption(nil)
+			p, options := fixed[topic], []host.SendOption(nil)
 			if f.chosen {
-				options = append(options, host.WithName(string(topic)))
-			} else if topic == 'b' {
-				p = b
+				p, options = a, []host.SendOption{host.WithName(string(topic))}
 			}
 			if f.direct {
 				_, err = p.Publish(ctx, m.Value, options...)
@@ -76,13 +75,13 @@ func (f *forwarder) start(rules ...host.Rule) {
 			}
 		}
 		return nil
-	}, append(rules, host.MaxAttempts(2), host.StoreDeadLetters(), host.Publishes(a, b))...)
+	}, append(rules, host.MaxAttempts(2), host.StoreDeadLetters(), host.Publishes(a, b, x))...)
 	f.Launch(f.T)
 	synctest.Wait()
 }
 
 func (f *forwarder) published(topic string) (payloads []string) {
-	for _, m := range f.out.Published(topic) {
+	for _, m := range slices.Concat(f.out.Published(topic), f.other.Published(topic)) {
 		payloads = append(payloads, string(m.Payload))
 	}
 	return payloads
@@ -106,29 +105,39 @@ func addressed(n int, topics ...string) (payloads []string) {
 	return payloads
 }
 
-// unclaiming is a journal that declines to claim entries as it adds them.
-type unclaiming struct{ *journal.Journal }
+// copying is a journal that passes copies of the new entries on, as one that encrypts them would.
+type copying struct {
+	*journal.Journal
+	declines bool // it does not claim entries as it adds them
+}
 
-func (j unclaiming) WriteLocal(ctx context.Context, b localretry.Batch) error {
+func (j copying) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	b.Add = slices.Clone(b.Add)
 	for i := range b.Add {
-		b.Add[i].Claimed = false
+		if j.declines {
+			b.Add[i].ClaimedID = nil
+		}
 	}
 	return j.Journal.WriteLocal(ctx, b)
 }
 
-func TestPublishInFlightIsSentOnceWithAJournalThatCannotAddItClaimed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newForwarder(t, false)
-		f.Wrap = unclaiming{f.Store.J}
-		f.start()
-		answer := f.out.HoldReceipts("a")
-		f.Send(addressed(3, "a")...)
-		f.After(3 * time.Second)
-		f.Expect("3", f.Acked())
-		answer()
-		f.After(2 * time.Second)
-		f.Expect("[0:a 1:a 2:a] 0", f.published("a"), f.Health().Waiting)
-	})
+func TestPublishInFlightIsSentOnceWithAWrappedJournal(t *testing.T) {
+	for _, declines := range []bool{false, true} {
+		t.Run(fmt.Sprint("declines=", declines), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newForwarder(t, false)
+				f.Wrap = copying{f.Store.J, declines}
+				f.start()
+				answer := f.out.HoldReceipts("a")
+				f.Send(addressed(3, "a")...)
+				f.After(3 * time.Second)
+				f.Expect("3", f.Acked())
+				answer()
+				f.After(2 * time.Second)
+				f.Expect("[0:a 1:a 2:a] 0", f.published("a"), f.Health().Waiting)
+			})
+		})
+	}
 }
 
 func TestPauseDoesNotKeepAReceiptFromBeingRecorded(t *testing.T) {
@@ -183,38 +192,93 @@ func TestShutdownRecordsAReceiptThatCameAfterTheLinkWasStuck(t *testing.T) {
 	})
 }
 
-func TestSlowTopicKeepsTheOrderOfItsMessagesOtherTopics(t *testing.T) {
+func TestStallKeepsTheOrderOfEachTopicWhenMessagesHaveSeveral(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
 		f.start()
-		answer := f.out.HoldReceipts("a")
-		f.Send("0:a")
+		answerA, answerB := f.out.HoldReceipts("a"), f.out.HoldReceipts("b")
+		f.Send("0:a", "1:b", "2:ab")
 		f.After(2 * time.Second)
-		f.Send("1:b")
-		f.Expect("[1:b]", f.published("b")) // no stored message has this topic yet
-		f.Send("2:a", "3:a", "4:ab", "5:b")
+		f.Send("3:a", "4:a", "5:a", "6:a", "7:ab", "8:b")
 		f.After(time.Second)
-		answer()
-		f.After(time.Second)
-		f.Expect("[1:b 4:ab 5:b]", f.published("b"))
+		answerA()
+		answerB()
+		f.After(5 * time.Second)
+		f.Expect("[0:a 2:ab 3:a 4:a 5:a 6:a 7:ab] [1:b 2:ab 7:ab 8:b]", f.published("a"), f.published("b"))
 	})
 }
 
-func TestTopicThatNeverAnswersStopsHoldingUpItsMessagesOtherTopics(t *testing.T) {
+func TestSlowTopicStaysInOrderWhenAMessagesOtherPublishIsInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, all := newForwarder(t, false), addressed(12, "ax")
+		f.Opts = []host.Option{host.WithPublishWindow(4, 1<<20)}
+		f.start()
+		answerA := f.out.HoldReceipts("a")
+		f.Send(all[:8]...)
+		f.After(990 * time.Millisecond)
+		answerX := f.other.HoldReceipts("x")
+		f.Send(all[8]) // it is stored with its publish to x in flight
+		f.After(20 * time.Millisecond)
+		f.Send(all[9])
+		f.After(20 * time.Millisecond)
+		answerX()
+		f.Send(all[10:]...)
+		f.After(time.Second)
+		answerA()
+		f.After(5 * time.Second)
+		f.Expect(fmt.Sprint(all, all), f.published("a"), f.published("x"))
+	})
+}
+
+func TestSlowEndpointHoldsUpNoOtherEvenIfItThenFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		f.out.HoldReceipts("a")
+		f.Send("0:ax")
+		f.After(2 * time.Second)
+		f.Send("1:ax", "2:x", "3:a", "4:x")
+		f.Expect("[0:ax 1:ax 2:x 4:x]", f.published("x"))
+		f.After(time.Second)
+		f.out.Down()
+		f.After(time.Minute)
+		f.Expect("5 3", f.Acked(), f.Health().Waiting)
+	})
+}
+
+func TestTopicThatNeverAnswersStopsHoldingUpTheOthersOfItsEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
 		f.start()
 		answer := f.out.HoldReceipts("a")
 		f.Send("0:ab")
 		f.After(2 * time.Second)
-		f.Send("1:a", "2:a", "3:b")
-		f.After(time.Minute)
-		f.Send("4:b")
-		f.After(time.Minute)
-		got := f.published("b")
-		slices.Sort(got)
-		f.Expect("[0:ab 3:b 4:b]", got)
+		f.Send("1:a", "2:a", "3:a", "4:a", "5:b")
+		f.After(15 * time.Second)
+		f.Send("6:b")
+		f.Expect("[0:ab 5:b 6:b]", f.published("b"))
 		answer()
+	})
+}
+
+func TestMessageOfADroppingSourceGoesBackToItsQueueDuringAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.Source = hosttest.Lease()
+		f.Source.Counts, f.Source.MaxDeliveries = core.CountNative, 4
+		f.Service = rig.NewService()
+		source := f.Broker.Plugin(f.Source)
+		source.InProcess = dropping{source.InProcess}
+		out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})
+		host.Handle(f.Endpoint("in", source, nil).Subscription("orders"), rig.Acks, host.Forward(out.To("a")))
+		f.Serve(t)
+		f.out.Down()
+		f.After(2 * time.Second)
+		f.Send("0")
+		f.After(45 * time.Second)
+		f.out.Up()
+		f.After(time.Minute)
+		f.Expect("true true", len(f.Broker.Published("orders")) > 0, slices.Contains(f.published("a"), "0"))
 	})
 }
 

@@ -48,7 +48,7 @@ func (in *intake) Prepare(d *frame.Deliveries) {
 // Enqueue implements stream.Sink.
 func (in *intake) Enqueue(items []*stream.Item) {
 	for i, item := range items {
-		if item.Origin == stream.FromStoredRetry && item.Local.InFlight {
+		if item.Origin == stream.FromStoredRetry && item.Local.JustAdded {
 			in.executor.AwaitReceipts(item)
 			continue
 		}

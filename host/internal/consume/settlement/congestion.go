@@ -3,7 +3,7 @@
 package settlement
 
 import (
-	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,23 +21,24 @@ const slowReceipt = 50 * time.Millisecond
 // full. It keeps their publishes in order while they go through the journal. outageWatch.ordering guards it.
 type congestion struct {
 	e         *Executor
-	fullSince time.Time // when the source ran out of credit, if every check since has found it so
-	// lines has the line of each congested destination. Other destinations of its messages share that line,
-	// because those publishes are stored too.
-	lines map[core.Destination]*line
+	fullSince time.Time                    // when the source ran out of credit, if every check since has found it so
+	detours   map[core.Destination]*detour // by the group in which their publishes wait
+	// spans means that a delivery has published to several topics of one endpoint. To keep the order of each topic,
+	// they must then all wait in the endpoint's group.
+	spans bool
 	// endpoint is the endpoint of a slow destination, or "". The subscription's lock guards it.
 	endpoint string
 }
 
-// line is the sequence of publishes to a congested destination. It has three phases:
+// detour is a period in which the publishes to a destination go through the journal. It has three phases:
 //
-//  1. New publishes go to the journal while the destination is slow, or many stored ones are unsent.
-//  2. Once few are left, the line is closing. New publishes wait in memory, because with a steady
+//  1. New publishes are stored while the destination is slow, or many stored ones are unsent.
+//  2. Once few are left, the detour is closing. New publishes wait in memory, because with a steady
 //     input the journal would never become empty.
-//  3. When all stored publishes have gone to the publish window, the waiting ones follow, and the line ends.
+//  3. When all stored publishes have gone to the publish window, the waiting ones follow, and the detour ends.
 //
-// A disconnect or a refusal ends a line at once, so that new messages need not wait for an outage's backlog.
-type line struct {
+// A disconnect or a refusal ends it at once, so that new messages need not wait for an outage's backlog.
+type detour struct {
 	to      core.Destination // like localretry.Entry.Awaits
 	since   time.Time        // when the destination began to delay the source
 	slow    bool             // the latest check found an overdue publish
@@ -45,29 +46,33 @@ type line struct {
 	closing bool
 }
 
-// update finds the slow destinations and reviews all lines. It reports whether any line remains, and
-// whether any is closing.
-func (c *congestion) update() (congested, closing bool) {
+// update finds the slow destinations and reviews all detours.
+func (c *congestion) update() {
 	if !c.e.o.DropsOverflow || !c.e.rules.Journal {
-		return false, false
+		return
 	}
 	c.findSlow()
-	for to, l := range c.lines {
-		if to == l.to && c.review(l) {
-			congested, closing = true, closing || l.closing
-		}
+	for _, via := range c.detours {
+		c.review(via)
 	}
-	return congested, closing
 }
 
-// findSlow starts a line for each destination with an overdue publish.
+// withholds reports whether any publish waits in memory for a detour. The subscription's lock is held.
+func (c *congestion) withholds() bool {
+	return len(c.detours) > 0 && slices.ContainsFunc(c.e.active, func(s *Settlement) bool {
+		d, ok := s.waiter.current.(*sends)
+		return ok && d.behind.Load() != nil
+	})
+}
+
+// findSlow starts a detour for each destination with an overdue publish.
 func (c *congestion) findSlow() {
 	e := c.e
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	c.endpoint = ""
-	for _, l := range c.lines {
-		l.slow = false
+	for _, via := range c.detours {
+		via.slow = false
 	}
 	now, full := time.Now(), false
 	for _, s := range e.active {
@@ -94,93 +99,123 @@ func (c *congestion) findSlow() {
 	}
 }
 
-// noteSlow marks the line of an overdue delivery as slow, unless an outage explains the wait.
+// noteSlow marks the destinations that an overdue delivery waits for as slow, unless an outage explains the wait.
 func (c *congestion) noteSlow(d *sends, since time.Time) {
-	o := d.outage()
-	if o.blame != fate.BlameDependency || o.to.Endpoint == "" {
+	if o := d.outage(); o.blame != fate.BlameDependency || o.to.Endpoint == "" {
 		return
 	}
-	l := c.lineOf(d)
-	if l == nil {
-		l = &line{to: o.to, since: since}
-		l.to.Name = strings.Clone(l.to.Name) // cloned, because its buffer is reused
-		c.extend(l, d)
-	}
-	l.slow, c.endpoint = true, l.to.Endpoint
-}
-
-// extend makes later publishes to all the destinations of d follow l.
-func (c *congestion) extend(l *line, d *sends) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for i := range d.all {
-		if to := d.all[i].awaits(); c.lines[to] == nil {
-			c.lines[to] = l
+		one := &d.all[i]
+		if one.answered {
+			continue
 		}
+		via := c.find(one)
+		if via == nil {
+			via = &detour{to: c.groupOf(one), since: since}
+			via.to.Name = strings.Clone(via.to.Name) // cloned, because its buffer is reused
+			c.detours[via.to] = via
+		}
+		via.slow, c.endpoint = true, via.to.Endpoint
 	}
 }
 
-// lineOf returns the line that a delivery's publishes must follow, or nil.
-func (c *congestion) lineOf(d *sends) (l *line) {
-	if len(c.lines) == 0 {
+// groupOf returns the group in which a publish would wait. All topics that messages choose share one.
+func (c *congestion) groupOf(one *send) core.Destination {
+	if one.Fixed && !c.spans {
+		return one.to
+	}
+	return core.Destination{Endpoint: one.to.Endpoint}
+}
+
+// find returns the detour that a publish must follow, or nil.
+func (c *congestion) find(one *send) *detour {
+	if via := c.detours[one.to]; via != nil { // it may have begun before c.spans was set
+		return via
+	}
+	return c.detours[c.groupOf(one)]
+}
+
+// detourOf returns the oldest detour that an unanswered publish of d must follow, or nil.
+func (c *congestion) detourOf(d *sends) (oldest *detour) {
+	if len(c.detours) == 0 {
 		return nil
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for i := range d.all {
 		one := &d.all[i]
 		if !one.transferable {
 			return nil
 		}
-		if l == nil {
-			l = c.lines[one.awaits()]
+		if via := c.find(one); via != nil && !one.answered && (oldest == nil || via.since.Before(oldest.since)) {
+			oldest = via
 		}
 	}
-	return l
+	return oldest
 }
 
-// reviewFor reviews the line of a new delivery. It returns that line if it is closing, and otherwise nil.
-func (c *congestion) reviewFor(d *sends) *line {
-	if l := c.lineOf(d); l != nil && c.review(l) && l.closing {
-		return l
+// withhold marks the publishes of a new delivery that must follow stored ones. It returns their detour, or nil.
+func (c *congestion) withhold(d *sends) *detour {
+	c.spans = c.spans || len(d.all) > 1 && d.spansTopics()
+	via := c.detourOf(d)
+	for via != nil && !c.review(via) {
+		via = c.detourOf(d)
 	}
-	return nil
+	if via != nil {
+		for i := range d.all {
+			d.all[i].withheld = c.find(&d.all[i]) != nil
+		}
+	}
+	return via
 }
 
-// review moves a line to its current phase. It returns false if the line has ended.
-func (c *congestion) review(l *line) bool {
-	o, unsent := c.e.outageOf(l.to, true), c.e.o.Local.Unsent(l.to)
+// spansTopics reports whether the publishes go to several topics of one endpoint.
+func (d *sends) spansTopics() bool {
+	topics := make(map[string]string) // the latest topic of each endpoint
+	for i := range d.all {
+		to := d.all[i].to
+		if name, ok := topics[to.Endpoint]; ok && name != to.Name {
+			return true
+		}
+		topics[to.Endpoint] = to.Name
+	}
+	return false
+}
+
+// review moves a detour to its current phase. It returns false if the detour has ended.
+func (c *congestion) review(via *detour) bool {
+	o, unsent := c.e.outageOf(via.to, true), c.e.o.Local.Unsent(via.to)
 	switch {
 	case o.blame == fate.BlameDestination && o.silent: // its unconfirmed publishes return to the journal
-		l.used, l.closing = true, false
-		// The destination may never answer, so its messages' other destinations must not wait for it.
-		maps.DeleteFunc(c.lines, func(to core.Destination, other *line) bool { return other == l && to != l.to })
-	case o.blame != fate.BlameDependency, !l.slow && (!l.used || unsent == local.NoneUnsent):
-		c.end(l)
+		via.used, via.closing = true, false
+	case o.blame != fate.BlameDependency, !via.slow && (!via.used || unsent == local.NoneUnsent):
+		c.end(via)
 		return false
 	default:
-		l.closing = !l.slow && unsent == local.FewUnsent && c.e.Phase() == Running
+		via.closing = !via.slow && unsent == local.FewUnsent && c.e.Phase() == Running
 	}
 	return true
 }
 
-// end forgets a line, and sends the publishes that wait for it in memory.
-func (c *congestion) end(l *line) {
-	maps.DeleteFunc(c.lines, func(_ core.Destination, other *line) bool { return other == l })
+// end forgets a detour, and sends the publishes that were withheld for it.
+func (c *congestion) end(via *detour) {
+	delete(c.detours, via.to)
 	var waiting []*sends
 	c.e.Lock.Lock()
 	for _, s := range c.e.active {
-		if d, ok := s.waiter.current.(*sends); ok && d.behind.CompareAndSwap(l, nil) {
+		if d, ok := s.waiter.current.(*sends); ok && d.behind.CompareAndSwap(via, nil) {
 			waiting = append(waiting, d)
 		}
 	}
 	sortByArrival(waiting)
 	c.e.Lock.Unlock()
 	for _, d := range waiting {
-		d.send(false)
+		for i := range d.all {
+			if one := &d.all[i]; one.withheld {
+				one.window.Send(&one.Item)
+			}
+		}
 	}
-}
-
-// awaits returns the group in which the publish would wait. All topics that messages choose share one.
-func (one *send) awaits() core.Destination {
-	if one.Fixed {
-		return one.to
-	}
-	return core.Destination{Endpoint: one.to.Endpoint}
 }

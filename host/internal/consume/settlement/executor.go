@@ -164,7 +164,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	e.attempts.limit = maxHistories
 	e.ownership.alarm.Fire = e.onOwnershipAlarm
 	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
-	e.outages.congestion = congestion{e: e, lines: make(map[core.Destination]*line)}
+	e.outages.congestion = congestion{e: e, detours: make(map[core.Destination]*detour)}
 	e.backlogs = backlogs{e: e, all: make(map[core.Destination]localretry.Stats)}
 	return e
 }

@@ -118,7 +118,7 @@ func (a *attempt) quotaOutage(to core.Destination) outage {
 // describe adds the outage to c.
 func (o *outage) describe(c fate.Case) fate.Case {
 	c.Blame, c.Outage, c.Refused = o.blame, age(o.since), age(o.refusing)
-	c.Chosen = o.quota
+	c.OverQuota = o.quota
 	return c
 }
 

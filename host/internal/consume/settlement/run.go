@@ -16,6 +16,7 @@ type run struct {
 	generation, id uint64 // the delivery's plugin generation and ID, for the log
 	routeErr       error  // why Options.RetryFunc gave no destination
 	purpose        purpose
+	keepsClaim     bool // the message's new journal entry must be claimed; see stream.Past.Claim
 	cloned         bool // the Delivery no longer points into the frame
 
 	planned      bool

@@ -55,13 +55,12 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
 	cause := s.decision.outage
-	past.OverQuota = cause.quota
+	past.OverQuota, past.Claim = cause.quota, s.run.keepsClaim
 	outgoing := make([]stored.Outgoing, len(unsent))
 	for i := range unsent {
 		p := &unsent[i]
 		outgoing[i] = stored.NewOutgoing(p.To.Endpoint, new(p.Frame(s.item.Delivery().Carry)))
 		outgoing[i].Chosen, outgoing[i].Tries = !p.Fixed, p.Tries
-		past.InFlight = past.InFlight || p.Tries.Flight != 0
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
 	if cause.to.Endpoint == "" {
@@ -89,7 +88,7 @@ func describeAwaited(to core.Destination) string {
 	return to.String()
 }
 
-// AwaitReceipts continues a delivery that was just stored with publishes in flight. It bypasses the workers,
+// AwaitReceipts continues a delivery that was just stored claimed. It bypasses the workers,
 // because no pause, shutdown or busy handler may keep a receipt from being recorded. The caller holds the lock.
 func (e *Executor) AwaitReceipts(item *stream.Item) {
 	if e.Phase() == Closed {

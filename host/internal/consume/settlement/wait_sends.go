@@ -29,10 +29,13 @@ type sends struct {
 	// inOutage is what happens to the delivery if a destination fails.
 	inOutage fate.Fate
 	queued   atomic.Bool // sendAll has finished
-	// behind is set while the publishes are kept from their windows, until the last stored ones have gone there.
-	behind atomic.Pointer[line]
+	// behind is the detour for which some of the publishes are withheld from their windows, or nil.
+	behind atomic.Pointer[detour]
 
-	state sendsState // guarded by the subscription's lock
+	// The subscription's lock guards these two.
+	state sendsState
+	// keepsTurn means that the delivery is stored claimed even if it has no publish in flight.
+	keepsTurn bool
 
 	mu      sync.Mutex
 	missing int
@@ -55,6 +58,7 @@ type send struct {
 	to           core.Destination
 	window       *publish.Window
 	transferable bool // during an outage, the publish may wait in the journal or the source's queue
+	withheld     bool // the publish must follow stored ones, and has not gone to its window
 	answered     bool
 	receipt      frame.Receipt
 }
@@ -77,14 +81,14 @@ func sendAll(s *Settlement) {
 	for i := range publishes {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
-	if d.inOutage.Urgent || e.o.DropsOverflow {
+	if d.inOutage.Urgent || e.o.DropsOverflow && s.stored() {
 		e.outages.ordering.Lock()
 		defer e.outages.ordering.Unlock()
 	}
-	var behind *line
+	var behind *detour
 	if ok && d.inOutage.Urgent {
-		behind = e.outages.congestion.reviewFor(d)
-		if d.mustTransfer(d.outage()) {
+		behind = e.outages.congestion.withhold(d)
+		if behind == nil && d.mustTransfer(d.outage()) {
 			e.outages.check() // transfer earlier deliveries first, to keep their order
 			transfer{s}.start(publishes)
 			return
@@ -116,22 +120,19 @@ func sendAll(s *Settlement) {
 		d.complete()
 		return
 	}
-	if behind != nil {
-		d.behind.Store(behind)
-	} else {
-		d.send(more)
+	d.behind.Store(behind)
+	for i := range d.all {
+		if one := &d.all[i]; !one.withheld {
+			one.More = more
+			one.window.Send(&one.Item)
+		}
 	}
 	d.queued.Store(true)
 	if release {
 		d.stopWaiting(returns)
 	}
-}
-
-// send hands the publishes to their windows. more means that further ones follow soon.
-func (d *sends) send(more bool) {
-	for i := range d.all {
-		d.all[i].More = more
-		d.all[i].window.Send(&d.all[i].Item)
+	if behind != nil && !behind.closing {
+		e.outages.check()
 	}
 }
 
@@ -282,8 +283,8 @@ func (d *sends) cancel() {
 	}
 }
 
-// recorder returns the function for publish.Window.Leave. Once it was called for every unconfirmed publish, it
-// finishes the delivery's journal entry. The caller holds d.mu.
+// recorder returns the function for publish.Window.Leave. That function finishes the delivery's journal entry
+// when the last unconfirmed publish is confirmed. The caller holds d.mu.
 func (d *sends) recorder() func() {
 	e, id, delivery := d.s.e, d.s.item.Local.ID, d.s.Delivery // a stored delivery's memory is never reused
 	unconfirmed := new(atomic.Int64)

@@ -32,8 +32,9 @@ type outageWatch struct {
 	alarm      clock.Alarm
 	due        time.Time // when the next check runs, or zero
 	congestion congestion
-	// ordering is held while publishes go to their windows or to the journal, so that a newer one cannot get
-	// there first. It is taken before the subscription's lock, and only if the source cannot wait.
+	// ordering keeps a newer publish from reaching its window or the journal before an older one. Checks hold it
+	// until their transfers are done. sendAll takes it for a source that cannot wait, on a worker or on the
+	// journal's goroutine. It is taken before the subscription's lock.
 	ordering sync.Mutex
 }
 
@@ -60,7 +61,7 @@ func (w *outageWatch) onAlarm() {
 	e := w.e
 	w.ordering.Lock()
 	defer w.ordering.Unlock()
-	congested, closing := w.congestion.update()
+	w.congestion.update()
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	probing := w.endStuckProbe()
@@ -68,11 +69,11 @@ func (w *outageWatch) onAlarm() {
 	e.backlogs.review()
 	w.due = time.Time{}
 	switch {
-	case closing && waiting:
+	case w.congestion.withholds():
 		w.checkIn(probeCheck)
 	case waiting:
 		w.start()
-	case (congested || len(e.backlogs.all) > 0) && e.Phase() == Running:
+	case (len(w.congestion.detours) > 0 || len(e.backlogs.all) > 0) && e.Phase() == Running:
 		w.checkIn(outageCheck)
 	}
 }
@@ -102,7 +103,7 @@ func (w *outageWatch) check() {
 
 // transferOverdue transfers the overdue deliveries, and reports whether any were waiting. The lock is held.
 func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
-	var overdue []*sends
+	var candidates []*sends
 	for _, s := range w.e.active {
 		if d, ok := s.waiter.current.(*sends); ok && d.inOutage.Refuge != fate.None {
 			waiting = true
@@ -110,15 +111,19 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 			case !d.queued.Load(), !storedToo && s.stored():
 			case d.awaitsLastReceipts(): // the link may be stuck by now
 				d.release()
-			case d.mustTransfer(d.outage()):
-				overdue = append(overdue, d)
+			default:
+				candidates = append(candidates, d)
 			}
 		}
 	}
-	sortByArrival(overdue)
+	overdue := chooseOverdue(candidates)
+	// A delivery with several publishes can have one in flight and another withdrawn. It is stored claimed, and
+	// sends the withdrawn one again at once. The earlier deliveries must then do the same, to stay ahead of it.
+	fansOut := slices.ContainsFunc(overdue, func(d *sends) bool { return len(d.all) > 1 })
 	// Withdraw the newest publishes first. Otherwise a receipt could admit one while an older one is withdrawn.
 	for _, d := range slices.Backward(overdue) {
 		if d.inOutage.Urgent {
+			d.keepsTurn = fansOut && d.s.decision.outage.blame == fate.BlameDependency && w.congestion.detourOf(d) != nil
 			d.s.waiter.end()
 			w.e.Lock.After(d.cancel)
 		} else if d.s.stored() {
@@ -133,6 +138,37 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 		}
 	}
 	return waiting
+}
+
+// chooseOverdue returns the deliveries that must be transferred now, oldest first. The lock is held.
+func chooseOverdue(candidates []*sends) (overdue []*sends) {
+	sortByArrival(candidates)
+	blocked := make(map[*detour]bool) // the detours with an earlier delivery that is not ready to be stored
+	for _, d := range candidates {
+		o, behind := d.outage(), d.behind.Load()
+		if behind != nil && (blocked[behind] || d.awaitsOtherReceipts(o)) {
+			blocked[behind] = true
+		} else if d.mustTransfer(o) {
+			overdue = append(overdue, d)
+		}
+	}
+	return overdue
+}
+
+// awaitsOtherReceipts reports whether a delivery with withheld publishes should first get the receipts of its
+// other publishes. Only the withheld ones are then stored, so a slow destination delays no other.
+func (d *sends) awaitsOtherReceipts(o outage) bool {
+	if o.blame != fate.BlameDependency || time.Since(d.began) >= fate.OverflowPatience {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range d.all {
+		if one := &d.all[i]; !one.withheld && !one.answered {
+			return true
+		}
+	}
+	return false
 }
 
 func sortByArrival(all []*sends) {
@@ -173,9 +209,10 @@ func (d *sends) mustTransfer(o outage) bool {
 	if d.queued.Load() { // time spent waiting for a slow link counts like an outage
 		o.since = clock.Earliest(o.since, d.began)
 	}
-	l := s.e.outages.congestion.lineOf(d)
-	if l != nil && !l.closing && o.blame == fate.BlameDependency {
-		o.to, o.since = l.to, clock.Earliest(o.since, l.since)
+	via := s.e.outages.congestion.detourOf(d)
+	detoured := via != nil && !via.closing && o.blame == fate.BlameDependency
+	if detoured {
+		o.to, o.since = via.to, clock.Earliest(o.since, via.since)
 	}
 	if o.since.IsZero() {
 		return false
@@ -185,9 +222,8 @@ func (d *sends) mustTransfer(o outage) bool {
 		return false
 	}
 	d.state, s.decision.fate, s.decision.outage = sendsTransferring, f, o
-	if l != nil && l.to == o.to && !s.stored() {
-		l.used = true
-		s.e.outages.congestion.extend(l, d)
+	if detoured {
+		via.used = true
 	}
 	return true
 }

@@ -59,12 +59,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 	}
 	switch s.decision.fate.Action {
 	case fate.WaitInJournal, fate.WaitInQueue:
-		publishes := make([]Publish, len(unsent))
-		for n, i := range unsent {
-			publishes[n] = r.result.Publishes[i]
-			publishes[n].Tries = d.all[i].window.Tries(&d.all[i].Item)
-		}
-		transfer{s}.start(publishes)
+		d.transfer(unsent)
 	case fate.WaitAtSource:
 		r.result = d.failedResult(unsent[0])
 		d.leaveToSource(cutShort || s.e.Phase() >= Draining, handover)
@@ -73,6 +68,20 @@ func (d *sends) fail(unsent []int, outage bool) {
 		s.decision.fate, _ = s.fateOfResult(&r.result, false)
 		s.execute()
 	}
+}
+
+// transfer sends the delivery to wait elsewhere, with the given publishes. If one is in flight, the entry is stored
+// claimed. It is not if another was withheld, because that would then overtake the stored ones.
+func (d *sends) transfer(unsent []int) {
+	r, publishes := &d.s.run, make([]Publish, len(unsent))
+	inFlight := false
+	for n, i := range unsent {
+		publishes[n] = r.result.Publishes[i]
+		publishes[n].Tries = d.all[i].window.Tries(&d.all[i].Item)
+		inFlight = inFlight || publishes[n].Tries.Flight != 0
+	}
+	r.keepsClaim = (inFlight || d.keepsTurn) && d.behind.Load() == nil
+	transfer{d.s}.start(publishes)
 }
 
 // overQuota reports whether full quotas have refused all the given publishes, and the journal can keep them. Unlike

@@ -32,8 +32,8 @@ type Local struct {
 	LeasedUntil func() time.Time
 	// Recovered means that the replica that last claimed the entry has crashed.
 	Recovered bool
-	// InFlight means that the entry was claimed as it was stored, because this host awaits receipts for it.
-	InFlight bool
+	// JustAdded means that the entry was claimed as it was stored; see Past.Claim.
+	JustAdded bool
 	// Probe means that the entry is tried alone, after an earlier one had to wait again for the same destination.
 	Probe bool
 	// Unsent, if set, counts the delivery until MarkSent is called.
@@ -72,8 +72,9 @@ type Past struct {
 	Due time.Time
 	// Awaits is the destination that the journal entry about to be written will wait for.
 	Awaits core.Destination
-	// InFlight means that one of Publishes awaits its receipt, so a new entry must be stored claimed.
-	InFlight bool
+	// Claim means that a new entry must be stored claimed, because Publishes have already had their turn in
+	// the publish window.
+	Claim bool
 	// OverQuota means that a full quota has refused one of Publishes.
 	OverQuota bool
 }

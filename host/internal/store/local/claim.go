@@ -148,9 +148,8 @@ func (q *Queue) claim(ctx context.Context, c localretry.Claim, g *waitGroup) (in
 	var size int64
 	for i := range entries {
 		size += int64(entries[i].Message.Size())
-		entries[i].Claimed = false // a journal may return the field as it was added
 	}
-	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, g) {
+	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, g, false) {
 		return 0, q.f.releaseLate(runnable)
 	}
 	q.noteClaimed(g, len(entries) < c.Messages && size < c.Bytes)
@@ -183,7 +182,8 @@ func (q *Queue) joinKeys(entries []localretry.Entry) []localretry.Entry {
 }
 
 // inject passes claimed entries to the subscription. It returns false if the feeder is closing.
-func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGroup) bool {
+// added means that the journal claimed them as it added them.
+func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGroup, added bool) bool {
 	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
 	lines := make(map[string]*stream.Line)
 	var leasedUntil func() time.Time
@@ -195,14 +195,14 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGr
 		q.f.mu.Unlock()
 		return false
 	}
-	if g != nil && g.probing() && len(entries) > 0 && entries[0].Claimed {
+	if added && g != nil && g.probing() {
 		g = nil // the result of a newer publish must not admit more entries beside the probe
 	}
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}
 		q.bytes += int64(e.Message.Size())
-		l.LeasedUntil, l.Recovered, l.InFlight = leasedUntil, e.Recovered, e.Claimed
+		l.LeasedUntil, l.Recovered, l.JustAdded = leasedUntil, e.Recovered, added
 		l.Delivery, l.Past = restore(e)
 		g.noteClaim(e, l)
 		l.Done = func() { q.settle(e, l, g) }
@@ -233,6 +233,9 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
 	w.joins = q.group(w.entry.Awaits)
+	if w.op == opRelease {
+		w.joins = g
+	}
 	g.noteResult(e, l, &w, now)
 	switch {
 	case l.Line == nil:

@@ -26,7 +26,6 @@ type write struct {
 	check         *OwnerCheck // confirms that this replica still owns the message; nil if not needed
 	joins         *waitGroup  // the group that the write puts its entry in, or nil
 	repeated      bool        // a commit of this write has failed, but may have taken effect
-	claimed       bool        // the journal has claimed the entry that this write adds
 	finished      bool        // the entry that this write adds has already run and been removed
 }
 
@@ -71,12 +70,11 @@ func (f *Feeder) enqueue(w write) {
 func (f *Feeder) apply(ctx context.Context, writes []write) error {
 	markFinished(writes)
 	var b localretry.Batch
-	var adds []*write // the write of each entry in b.Add
 	for i := range writes {
 		switch w := &writes[i]; w.op {
 		case opAdd:
 			if !w.finished {
-				b.Add, adds = append(b.Add, w.entry), append(adds, w)
+				b.Add = append(b.Add, w.entry)
 			}
 		case opReschedule:
 			b.Reschedule = append(b.Reschedule, w.entry)
@@ -86,7 +84,7 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			b.Remove = append(b.Remove, w.entry.ID)
 		case opReplace:
 			b.Remove = append(b.Remove, w.entry.ID)
-			b.Add, adds = append(b.Add, w.entry), append(adds, w)
+			b.Add = append(b.Add, w.entry)
 		case opDeadLetter:
 			b.DeadLetters = append(b.DeadLetters, *w.letter)
 		}
@@ -101,14 +99,14 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 		for i := range writes {
 			w := &writes[i]
 			w.repeated = true
-			w.entry.Claimed = false // an ordinary claim may take the entry before the write is repeated
+			w.entry.ClaimedID = nil // an ordinary claim may take the entry before the write is repeated
 			if w.blocks != "" && f.shared == nil {
 				w.queue.undercounted = true
 			}
 		}
 		return err
 	}
-	f.injectClaimed(b.Add, adds, lease) // inject before finishing the writes, or a shutdown could find the subscription idle
+	f.injectClaimed(writes, lease) // inject before finishing the writes, or a shutdown could find the subscription idle
 	f.mu.Lock()
 	f.staleStats = true
 	for i := range writes {
@@ -122,17 +120,23 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 }
 
 // injectClaimed passes the added entries that the journal has claimed back to their subscriptions.
-func (f *Feeder) injectClaimed(added []localretry.Entry, writes []*write, lease shared.Lease) {
-	for i, w := range writes {
-		if !w.entry.Claimed || added[i].ID == "" {
+func (f *Feeder) injectClaimed(writes []write, lease shared.Lease) {
+	for i := range writes {
+		w := &writes[i]
+		if !w.claimed() {
 			continue
 		}
-		entry := []localretry.Entry{added[i]} // a copy, so that the batch's other entries are not retained
-		w.claimed = true
-		if !w.queue.inject(entry, lease, w.joins) {
-			_ = f.releaseLate(entry) // if this fails, the claim ends with the process
+		entries := []localretry.Entry{w.entry}
+		entries[0].ID = *w.entry.ClaimedID
+		if !w.queue.inject(entries, lease, w.joins, true) {
+			_ = f.releaseLate(entries) // if this fails, the claim ends with the process
 		}
 	}
+}
+
+// claimed reports whether the journal has claimed the entry that a committed write has added.
+func (w *write) claimed() bool {
+	return w.op == opAdd && w.entry.ClaimedID != nil && *w.entry.ClaimedID != ""
 }
 
 // noteCommit updates the queue's counts after a commit. The caller holds the lock.
@@ -144,7 +148,7 @@ func (w *write) noteCommit() {
 	}
 	if g := w.joins; g != nil {
 		g.writing--
-		g.unclaimed = g.unclaimed || !w.claimed
+		g.unclaimed = g.unclaimed || !w.claimed()
 	}
 }
 

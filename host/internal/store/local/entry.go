@@ -18,7 +18,10 @@ import (
 func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Duration) localretry.Entry {
 	m := d.Message
 	m.Headers = m.Headers.Without(core.JournalHeader)
-	e := localretry.Entry{Message: m.Clone(), OrderKey: stored.OrderKey(key), Due: time.Now().Add(delay), Claimed: past.InFlight}
+	e := localretry.Entry{Message: m.Clone(), OrderKey: stored.OrderKey(key), Due: time.Now().Add(delay)}
+	if past.Claim {
+		e.ClaimedID = new(string)
+	}
 	setPast(&e, d, past)
 	return e
 }

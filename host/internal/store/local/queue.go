@@ -72,7 +72,7 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool, m
 // goroutine, when the entry is durable or when shutdown has refused it. If canWait is set, the
 // write waits briefly so that others can share its commit. check may be nil.
 //
-// If e.Claimed is set and the journal obliges, the entry goes back to the subscription before done is called.
+// If e.ClaimedID is set and the journal obliges, the entry goes back to the subscription before done is called.
 func (q *Queue) Add(e localretry.Entry, canWait bool, check *OwnerCheck, done func(error)) {
 	e.Endpoint, e.Subscription = q.at.Endpoint, q.at.Name
 	e.Key = q.f.keyOr(e.Key)

@@ -48,11 +48,13 @@ type waitGroup struct {
 	returned time.Time     // when an entry last had to wait again
 	rest     time.Duration // the least time from then to the next probe
 
-	// An entry passes through these three on its way to the publish window.
+	// An entry is first written, then unclaimed, and then unsent until its publishes reach the window.
 	writing   int          // queued writes that put an entry in the group
 	unclaimed bool         // the journal has an entry to claim
 	unsent    atomic.Int64 // claimed entries that wait for a worker
-	caughtUp  bool         // the latest claim, or the stats, left no entry to claim
+
+	// caughtUp means that the latest claim, or the stats, left no entry behind. Unlike unclaimed, it ignores later writes.
+	caughtUp bool
 }
 
 // usage is a number of claimed entries, with the total size of their messages.
@@ -91,7 +93,7 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	g.bytes += int64(e.Message.Size())
 	g.unsent.Add(1)
 	l.Unsent = &g.unsent
-	if l.InFlight { // the entry only waits for its receipt, so allow another claim
+	if l.JustAdded { // the group has not admitted this entry, so it must not use up the limit
 		g.grow(1, time.Now())
 	}
 	l.Probe = g.probing()
@@ -110,8 +112,7 @@ func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, n
 	l.MarkSent()
 	switch {
 	case w.op == opRelease:
-		w.joins = g
-	case w.joins == g:
+	case w.entry.Awaits == g.awaits:
 		g.limit, g.returned, g.rest = 1, now, 0
 		if l.Past.OverQuota {
 			g.rest = quotaDelay

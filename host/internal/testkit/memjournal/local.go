@@ -75,9 +75,9 @@ func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 			continue
 		}
 		e := d.insert(j.name, &entry{queue: localQueue(r.Endpoint, r.Subscription), key: r.Key, due: r.Due, retry: cloneRetry(r), awaits: r.Awaits})
-		if r.Claimed && e.owner == 0 && d.isLive(f.owner) {
+		if r.ClaimedID != nil && e.owner == 0 && d.isLive(f.owner) {
 			f.claim(e)
-			r.ID = stored.FormatID(e.id)
+			*r.ClaimedID = stored.FormatID(e.id)
 		}
 	}
 }

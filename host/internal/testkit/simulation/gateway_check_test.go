@@ -141,6 +141,9 @@ func (g *gateway) excuseRetry(failed *reading) {
 func (g *gateway) excuseKill(killed *gatewayReplica) {
 	for _, r := range g.readings {
 		unacked, stored := slices.Contains(killed.source.unacked, r), r.entries > 0
+		if r.claimedBy == killed && g.Replicas > 1 { // the claim lasts until the lease of the killed process ends
+			r.claimedBy = new(gatewayReplica)
+		}
 		if unacked && stored {
 			r.twins++
 		}

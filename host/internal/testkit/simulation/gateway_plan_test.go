@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,6 +200,8 @@ func (p *gatewayPlan) drawCuts(d dice) {
 			firstReceipt := reconnectDelay + p.transferTime() + 2*p.Latency
 			up := firstReceipt + d.of("up").duration(100*time.Millisecond, 5*time.Second)
 			p.Cuts = append(p.Cuts, flaps(c, d.of("times").between(5, 15), up)...)
+			// Each connection must have time for a receipt, or the host rightly suspects the messages in flight.
+			p.Stalls = slices.DeleteFunc(p.Stalls, func(s linkStall) bool { return s.end() > c.At && s.At < p.Cuts[len(p.Cuts)-1].end() })
 		} else {
 			c.Length = d.of("length").duration(10*time.Second, 6*time.Minute)
 			p.Cuts = append(p.Cuts, c)
