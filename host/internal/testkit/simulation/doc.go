@@ -78,7 +78,10 @@
 //
 // # Known failures
 //
-// One rare case fails a check, although it neither loses nor reorders a message. After a long freeze,
-// a message reaches the host with little of its lease left. The lease can end before the host extends
-// it, and the key then waits for one more lease (seed 4006369).
+// Two rare cases fail a check. Neither loses nor reorders a message.
+//
+//   - After a long freeze, a message reaches the host with little of its lease left. The lease can
+//     end before the host extends it, and the key then waits for one more lease (seed 4006369).
+//   - One gateway replica is disconnected while another's link is silent. They disagree on what an
+//     entry waits for, and rewrite it about twice a second (seed 7119).
 package simulation

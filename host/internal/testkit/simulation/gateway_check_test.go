@@ -26,6 +26,10 @@ const (
 	recordTime = time.Second
 	// accessesPerTry is the number of journal accesses per publish attempt: one to claim the entry, one to release it.
 	accessesPerTry = 2
+	// A message that is lost in flight too often counts as the cause, and uses an attempt. A loss weighs
+	// strongLoss if its connection had confirmed nothing, and otherwise 1.
+	strongLoss   = 4
+	maxSuspicion = suspectAfter * strongLoss
 	// leastBackoff is the first retry delay of host.WithServiceDefaults, less its jitter. It doubles with each attempt.
 	leastBackoff = 850 * time.Millisecond
 )
@@ -109,6 +113,7 @@ func (g *gateway) journalChanged(c memjournal.Change) {
 		r.entries--
 	case memjournal.DeadLettered:
 		r.deadLettered = true
+		g.movedAt = g.now() // the next message of its key can start only now
 	case memjournal.Claimed:
 		r.wasClaimed = true
 		r.claimedBy = by
@@ -201,9 +206,9 @@ func (replica *gatewayReplica) sendsStored() bool {
 }
 
 // countRefusal notes that the remote broker has refused a publish. That must use an attempt and start a backoff,
-// unless the message has a second owner.
-func (g *gateway) countRefusal(p *post) {
-	if p.twins+p.releases > 0 {
+// unless the message has a second owner or its host is shutting down.
+func (g *gateway) countRefusal(p *post, running bool) {
+	if p.twins+p.releases > 0 || !running {
 		p.refusals = 0
 		return
 	}
@@ -344,7 +349,7 @@ func (g *gateway) checkEnding(r *reading) {
 	case !r.deadLettered && r.confirmedAt == 0:
 		g.fail(checkLoss, r, "was neither confirmed nor dead-lettered")
 	}
-	if allowed := r.failures + r.suspicions/suspectAfter; r.isGood() && r.attemptsUsed > allowed {
+	if allowed := r.failures + r.suspicion/maxSuspicion; r.isGood() && r.attemptsUsed > allowed {
 		g.fail(checkAttempts, r, "used %d attempts, and its failures explain %d", r.attemptsUsed, allowed)
 	}
 }

@@ -83,7 +83,7 @@ type reading struct {
 	resends     int // the message arrived, but a fault lost the receipt
 	twins       int // a kill left the message in both the journal and the source
 	releases    int // its publish was pending on a stuck link, so another replica could claim its entry
-	suspicions  int // a connection broke with the message in flight, before any publish was confirmed
+	suspicion   int // the total weight of the connections that broke with the message in flight
 	retryAccess int // reads and writes of its journal entry that an ordinary retry explains
 }
 

@@ -152,6 +152,7 @@ func (u *uplink) carry(at time.Duration, step func()) {
 func (u *uplink) ReportLink(report func(pluginapi.LinkState)) {
 	u.do(func() {
 		u.report = report
+		u.g.movedAt = u.g.now() // a host that started during a cut retries its first connection with a backoff
 		u.connect()
 	})
 }
@@ -283,7 +284,7 @@ func (u *uplink) arrive(p *post) {
 // refuse gives a forbidden publish its receipt. A broker that hangs up then ends the connection.
 func (u *uplink) refuse(p *post) {
 	u.receive(pluginapi.Refused(errForbidden))
-	u.g.countRefusal(p)
+	u.g.countRefusal(p, u.isRunning())
 	u.g.disturb()
 	if u.g.HangsUp {
 		u.g.checkMoving()
@@ -353,8 +354,12 @@ func (u *uplink) dropSocket() {
 		if p.accepted {
 			p.resends++
 		}
-		if !u.socket.confirmed && !u.socket.refused {
-			p.suspicions++
+		switch {
+		case u.socket.refused:
+		case u.socket.confirmed:
+			p.suspicion++
+		default:
+			p.suspicion += strongLoss
 		}
 	}
 	u.socket, u.lostAt = nil, u.g.now()
