@@ -19,6 +19,9 @@ const slowReceipt = 50 * time.Millisecond
 
 // congestion finds the destinations that work, but are too slow for a source that drops messages when it is
 // full. It keeps their publishes in order while they go through the journal. outageWatch.ordering guards it.
+//
+// An entry waits in only one group. If a message goes to two endpoints that are both slow, a later message
+// for only one of them can therefore overtake it.
 type congestion struct {
 	e         *Executor
 	fullSince time.Time                    // when the source ran out of credit, if every check since has found it so
@@ -43,7 +46,7 @@ type detour struct {
 	since   time.Time        // when the destination began to delay the source
 	slow    bool             // the latest check found an overdue publish
 	used    bool             // a publish was stored, so new ones must follow it
-	closing bool
+	closing bool             // new publishes wait in memory
 }
 
 // update finds the slow destinations and reviews all detours.

@@ -58,7 +58,7 @@ type send struct {
 	to           core.Destination
 	window       *publish.Window
 	transferable bool // during an outage, the publish may wait in the journal or the source's queue
-	withheld     bool // the publish must follow stored ones, and has not gone to its window
+	withheld     bool // the publish goes to its window only when the detour in sends.behind ends
 	answered     bool
 	receipt      frame.Receipt
 }

@@ -4,6 +4,9 @@
 // subscriptions, and acks the packet once they have all acked their deliveries. It also tracks
 // unacked messages across reconnects.
 //
+// After a disconnect, it waits to see whether the session has survived. Only then does it tell the host
+// which messages will be redelivered. A wrong guess would make the host cancel a retry copy and lose the message.
+//
 // One mutex guards an [Intake] with its routes and receivers, except for its backlog
 // and its store. Unexported methods expect it to be held, unless they lock it themselves.
 package intake
