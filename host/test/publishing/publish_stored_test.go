@@ -173,9 +173,27 @@ func TestLateReceiptFinishesAnEntryThatWasReleasedOnAStuckLink(t *testing.T) {
 	})
 }
 
+func TestShutdownWithoutATimeoutEndsOnceTheLinkIsStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.Opts = []host.Option{host.WithDrainLimit(0)}
+		f.start()
+		f.out.HoldReceipts("a")
+		f.Send("stored:a")
+		f.After(2 * time.Second)
+		f.out.HoldReceipts("b")
+		f.Send("unacked:b")
+		began := time.Now()
+		f.Stop()
+		f.After(time.Minute)
+		f.Expect("<nil> true 1", f.Result(t), f.StopTook(began) < 20*time.Second, f.Acked())
+	})
+}
+
 func TestShutdownRecordsAReceiptThatCameAfterTheLinkWasStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
+		f.Opts = []host.Option{host.WithDrainLimit(20 * time.Second)}
 		f.start()
 		answerA, answerB := f.out.HoldReceipts("a"), f.out.HoldReceipts("b")
 		f.Send("0:a", "1:ab")

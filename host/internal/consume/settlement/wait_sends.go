@@ -267,7 +267,8 @@ func (d *sends) cancel() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stopped = true
-	toJournal := d.s.stored() || d.state == sendsTransferring && d.inOutage.Refuge == fate.WaitInJournal
+	// The message is kept if it goes to the journal, or if shutdown leaves it to its source.
+	kept := d.s.stored() || d.inOutage.Refuge == fate.WaitInJournal && (d.state == sendsTransferring || d.s.leaving())
 	var record func()
 	if d.s.stored() {
 		record = d.recorder()
@@ -275,7 +276,7 @@ func (d *sends) cancel() {
 	for i := len(d.all) - 1; i >= 0; i-- {
 		switch one := &d.all[i]; {
 		case one.answered:
-		case toJournal:
+		case kept:
 			one.answered, one.receipt = true, one.window.Leave(&one.Item, record)
 		default:
 			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))

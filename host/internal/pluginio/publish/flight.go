@@ -57,6 +57,19 @@ func (w *Window) Tries(p *Item) stored.Tries {
 
 // The remaining methods need the lock.
 
+// stuckFlights counts the flights that are unanswered on a stuck link.
+func (w *Window) stuckFlights() (n uint64) {
+	if w.conn == nil {
+		return 0
+	}
+	for _, p := range w.conn.sent {
+		if p.Tries.Flight != 0 && w.stuck(p) {
+			n++
+		}
+	}
+	return n
+}
+
 func (w *Window) startFlight(p *Item) {
 	if len(w.flights) >= maxFlights {
 		maps.DeleteFunc(w.flights, func(id uint64, f *flight) bool { return f.answered && w.lastFlight-id > maxFlights/2 })

@@ -71,7 +71,7 @@ func (w *Window) StopWaiting(p *Item) (stuck bool) {
 	case d != nil && p.list == &d.deferred:
 		w.fail(p, refusal(cmp.Or(d.fault, w.downFault)))
 	default:
-		return w.outage.disconnected || d != nil && d.silent()
+		return w.stuck(p)
 	}
 	return false
 }
@@ -84,6 +84,12 @@ func (w *Window) Outage() (now bool, ended time.Time) {
 }
 
 // The remaining methods need the lock.
+
+// stuck reports whether p is at a disconnected plugin, or at a destination that does not answer.
+func (w *Window) stuck(p *Item) bool {
+	d := w.destinationOf(p)
+	return w.outage.disconnected || d != nil && d.silent()
+}
 
 func (w *Window) interrupted() bool {
 	return w.conn == nil || w.outage.disconnected || w.outage.lag != nil

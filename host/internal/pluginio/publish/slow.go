@@ -78,6 +78,7 @@ func (w *Window) sweep() {
 		}
 	}
 	w.admit()
+	w.mu.Notify() // Drain may find the link stuck by now
 	if w.used.messages > 0 || len(w.destinations) > 0 {
 		w.startSweeper()
 	}

@@ -293,16 +293,21 @@ func (w *Window) Retire() {
 }
 
 // Drain waits for all receipts, half-closes the stream and waits for its end. It
-// returns the number of receipts still missing when ctx ended.
+// returns the number of receipts still missing when ctx ended. If ctx has no deadline, Drain does not wait
+// for flights on a stuck link, since their messages are kept elsewhere and the link may never recover.
 func (w *Window) Drain(ctx context.Context) int {
 	var c *conn
+	_, limited := ctx.Deadline()
 	err := w.mu.Wait(ctx, func() bool {
+		if w.counts.Missing > 0 {
+			return !limited && w.counts.Missing == w.stuckFlights()
+		}
 		c = w.conn
-		if c != nil && w.counts.Missing == 0 {
+		if c != nil {
 			c.state = connClosing
 			monitor.Signal(c.wake)
 		}
-		return w.counts.Missing == 0
+		return true
 	})
 	if err == nil && c != nil {
 		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
