@@ -66,7 +66,7 @@ func BenchmarkPostgresInbox(b *testing.B) {
 func (s *sample) serviceReplica(url string) *service {
 	j, err := apppostgres.Open(s.ctx, storage.Config{Postgres: url, Service: "bench", Migrate: true})
 	s.check(err)
-	s.Cleanup(func() { s.check(j.Close()) })
+	s.Cleanup(func() { s.checkClosed(j.Close()) })
 	return s.synthetic(host.WithJournal(j.Journal))
 }
 

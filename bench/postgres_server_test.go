@@ -8,6 +8,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host"
@@ -59,7 +61,7 @@ func withConnections(url string, n int) string { return fmt.Sprint(url, "&pool_m
 func (s *sample) pgJournal(pool *pgxpool.Pool) *pgjournal.Journal {
 	j, err := pgjournal.Open(s.ctx, pool, "bench")
 	s.check(err)
-	s.Cleanup(func() { s.check(j.Close(context.Background())) })
+	s.Cleanup(func() { s.checkClosed(j.Close(context.Background())) })
 	return j
 }
 
@@ -140,5 +142,13 @@ func (pg pgServer) river(s *sample, url string, args ...string) {
 		report(s.n)
 	} else {
 		s.reportDelays(delays)
+	}
+}
+
+// checkClosed checks the result of closing a PostgreSQL journal. A sample ends by aborting its host, which
+// leaves the replica so little time to deregister that a busy machine can miss it.
+func (s *sample) checkClosed(err error) {
+	if !errors.Is(err, context.DeadlineExceeded) && !pgconn.Timeout(err) {
+		s.check(err)
 	}
 }
