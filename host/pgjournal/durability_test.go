@@ -7,7 +7,6 @@ package pgjournal
 import (
 	"context"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -138,17 +137,19 @@ func TestLongHandlersFinishBehindAPoolerThatTheyExhaust(t *testing.T) {
 	pool := postgres.Pool(t, server.PgBouncer(t)+bouncerSetting+"&pool_max_conns=16")
 	nodes := []*node{newNode(t, pool), newNode(t, pool)}
 	var finished atomic.Int32
-	gate := make(chan struct{})
-	release := sync.OnceFunc(func() { close(gate) })
-	defer release()
+	var mayFinish atomic.Bool
+	defer mayFinish.Store(true)
 	for _, n := range nodes {
 		n.start(func(ctx context.Context, _ *rawMessage) error {
-			<-gate
-			_, err := InboxTx(ctx).Exec(ctx, "SELECT")
-			if err == nil {
-				finished.Add(1)
+			for { // use the transaction, so that the handler notices when it has lost its connection
+				if _, err := InboxTx(ctx).Exec(ctx, "SELECT pg_sleep(0.2)"); err != nil {
+					return err
+				}
+				if mayFinish.Load() {
+					finished.Add(1)
+					return nil
+				}
 			}
-			return err
 		}, host.Inbox(), host.Workers(workers), host.MaxAttempts(1), host.StoreDeadLetters())
 	}
 	for i, n := range nodes {
@@ -156,11 +157,11 @@ func TestLongHandlersFinishBehindAPoolerThatTheyExhaust(t *testing.T) {
 			n.broker.Deliver("orders", identified(string(rune('a'+i*workers+k)), "x"))
 		}
 	}
-	for _, n := range nodes {
-		waittest.Until(t, "the inbox is limited, and heartbeats get through", func() bool {
-			return n.journal.db.inbox.isLimited() && n.journal.replica.stable.Load()
-		})
-	}
+	// The replica whose heartbeat times out first may free enough connections for both.
+	waittest.Until(t, "an inbox is limited, and all heartbeats get through", func() bool {
+		a, b := nodes[0].journal, nodes[1].journal
+		return (a.db.inbox.isLimited() || b.db.inbox.isLimited()) && a.replica.stable.Load() && b.replica.stable.Load()
+	})
 	waittest.Until(t, "health names the pool", func() bool {
 		for _, p := range append(nodes[0].Health().Problems, nodes[1].Health().Problems...) {
 			if strings.Contains(p.Advice, "default_pool_size") {
@@ -169,7 +170,7 @@ func TestLongHandlersFinishBehindAPoolerThatTheyExhaust(t *testing.T) {
 		}
 		return false
 	})
-	release()
+	mayFinish.Store(true)
 	for _, n := range nodes {
 		n.until("all messages are acked", func(host.Health) bool { return acked(n) == workers })
 	}
