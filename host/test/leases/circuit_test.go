@@ -5,6 +5,7 @@ package leases
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -70,5 +71,30 @@ func TestOneBadMessageDoesNotKeepTheCircuitOpen(t *testing.T) {
 		w.publish("good", 1)
 		time.Sleep(3 * time.Minute)
 		w.wantRuns("good", "1")
+	})
+}
+
+func TestOpenCircuitLeavesLockedKeysToAHealthyReplica(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.journal = memjournal.New()
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.Backoff(host.Constant(time.Second))}
+		w.work = func(_ context.Context, r *replica, _ string) error {
+			if r.name == "sick" {
+				return errDown
+			}
+			time.Sleep(time.Second) // leave some messages for the other replica to fetch
+			return nil
+		}
+		w.add("sick")
+		w.add("healthy")
+		const keys = 60
+		for second := range 15 * keys {
+			key := fmt.Sprint("k", second%keys, "-")
+			if waiting := w.count(func(m *message) bool { return m.Key == key }); waiting > 0 {
+				w.t.Fatalf("after %d s, %d messages of key %s have waited at the broker for a minute", second, waiting, key)
+			}
+			w.publish(key, 2)
+			time.Sleep(time.Second)
+		}
 	})
 }

@@ -166,8 +166,12 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 }
 
 // isSpareProbe reports whether a job was prefetched as a future probe, and so must not go back to the broker.
-// The broker could otherwise send the same few messages for every probe.
+// The broker could otherwise send the same few messages for every probe. A job whose key the broker locks
+// under KeepOrder is not kept, because all later messages of that key would wait with it, on every replica.
 func (d *Dispatcher) isSpareProbe(j job) bool {
+	if d.c.KeepOrder && j.hasLockedKey() {
+		return false
+	}
 	return j.fetchedToProbe && j.item.Origin == stream.FromPlugin && d.breaker.state != CircuitClosed && !d.paused && !d.moving
 }
 

@@ -28,7 +28,7 @@ func (d *Dispatcher) ReturnUnstarted() {
 		switch {
 		case !isUnstarted(j):
 			return false
-		case j.key != nil && j.item.LocksKey(j.key.name): // return a key's jobs only together, and only while none of them runs
+		case j.hasLockedKey(): // return a key's jobs only together, and only while none of them runs
 			return j.key.owner == nil && overstaying[j.key]
 		case j.key == nil && d.c.Workers > 1: // the job has no order to keep
 			return j.item.Overstays() && !d.isSpareProbe(j)
@@ -62,6 +62,9 @@ func (d *Dispatcher) ReturnUnstarted() {
 
 // isUnstarted reports whether no handler has seen a job, and the source would not count its return as a delivery.
 func isUnstarted(j job) bool { return j.item.Refundable() && (j.extra == nil || !j.extra.seen) }
+
+// hasLockedKey reports whether the source delivers no other message of the job's key to another replica.
+func (j job) hasLockedKey() bool { return j.key != nil && j.item.LocksKey(j.key.name) }
 
 // markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
 // limit, and all earlier jobs with the same keys.
