@@ -271,6 +271,20 @@ func (p *plugin) deliver(items ...frame.Delivery) {
 	p.offer(items...)
 }
 
+// deliverWithinCredit delivers up to n messages from next. It holds the lock from reading the credit to
+// using it, because the host can lower an automatic window at any time.
+func (p *plugin) deliverWithinCredit(n int, next func() frame.Delivery) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var items []frame.Delivery
+	for range min(n, int(p.credit.Messages)-len(p.owed)) {
+		items = append(items, next())
+	}
+	if len(items) > 0 {
+		p.offer(items...)
+	}
+}
+
 func (p *plugin) offer(items ...frame.Delivery) {
 	if !p.paced {
 		p.push(items...)

@@ -195,19 +195,11 @@ func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed u
 	})
 	n, total := 0, 0
 	for range 60 {
-		var items []frame.Delivery
-		for range d.n(6) {
-			if b.p.unsettled()+len(items) >= int(creditOf(b.p).Messages) {
-				break
-			}
-			key := []string{"", "a", "b", "c"}[d.n(4)]
+		b.p.deliverWithinCredit(d.n(6), func() frame.Delivery {
 			n++
 			total++
-			items = append(items, message(fmt.Sprintf("%04d", total), "key", key))
-		}
-		if len(items) > 0 {
-			b.p.deliver(items...)
-		}
+			return message(fmt.Sprintf("%04d", total), "key", []string{"", "a", "b", "c"}[d.n(4)])
+		})
 		switch d.n(12) {
 		case 0:
 			b.p.void(&transportpb.Void{First: uint64(d.n(n+1) + 1), Count: 3, Returns: d.n(2) == 0})
