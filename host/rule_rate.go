@@ -58,7 +58,8 @@ func RateLimit(perSecond float64, burst int) Rule {
 // Replicas reserve permits in batches, with up to 25 queries a second for each name, so a
 // large burst starts gradually. Above 10 a second, a permit may be used up to 100 ms late.
 // The rate is then up to 1% lower, so that the limit holds over ten seconds. A subscription
-// that takes a permit just as it pauses or runs out of messages keeps it for its next one.
+// that takes a permit and then has no message that can start keeps the permit for its next one.
+// Ten seconds can therefore have one extra start for each subscription on each replica.
 func SharedRateLimit(name string, perSecond float64, burst int) Rule {
 	return Rule{"SharedRateLimit", caller(), func(s *ruleSet) *problem {
 		s.sharedRate = &shared.Bucket{Name: name, PerSecond: perSecond, Burst: burst}
