@@ -98,3 +98,27 @@ func TestOpenCircuitLeavesLockedKeysToAHealthyReplica(t *testing.T) {
 		}
 	})
 }
+
+func TestOpenCircuitLeavesStoredRetriesToAHealthyReplica(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.journal, w.workers = memjournal.New(), 16
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.Backoff(host.Constant(time.Second))}
+		w.work = func(_ context.Context, r *replica, _ string) error {
+			time.Sleep(time.Second)
+			if r.name == "sick" {
+				return errDown
+			}
+			return nil
+		}
+		for i := range 20 {
+			w.publish(fmt.Sprint("k", i, "-"), 1)
+		}
+		w.add("sick")
+		time.Sleep(3 * time.Minute)
+		w.add("healthy")
+		time.Sleep(lease)
+		if got := len(w.allRuns()); got != 20 {
+			w.t.Errorf("%d messages have succeeded, want all 20", got)
+		}
+	})
+}

@@ -183,8 +183,7 @@ func (d *Dispatcher) Wake() {
 
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
-	// A pause gives stored retries back to the journal, where an operator can change them.
-	unclaim := (d.paused || d.moving) && j.item.Origin == stream.FromStoredRetry
+	unclaim := d.unclaimsRetries() && j.item.Origin == stream.FromStoredRetry
 	// A handover does not wait for a pause to end.
 	if !unclaim && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
 		return false
@@ -196,6 +195,10 @@ func (d *Dispatcher) discard(j job) bool {
 	d.executor.Discard(j.item, extra.snoozes, extra.seen)
 	return true
 }
+
+// unclaimsRetries reports whether stored retries go back to the journal, where another replica can
+// claim them, and an operator can change them.
+func (d *Dispatcher) unclaimsRetries() bool { return d.moving || d.withheld() }
 
 // discardFollower discards a job if an earlier message of its key may have failed in the journal, or gone
 // back to the broker. It reports whether it did.

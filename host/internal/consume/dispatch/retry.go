@@ -35,7 +35,7 @@ func (d *Dispatcher) ReleaseKey(name string, wake bool) {
 // Halt implements settlement.Dispatcher.
 func (d *Dispatcher) Halt() { d.halted = true }
 
-// Stored returns how many retries from the journal wait for a worker, and whether any can start.
+// Stored returns how many retries from the journal wait for a worker, and whether more may be claimed.
 func (d *Dispatcher) Stored() (n int, running bool) {
 	n = d.queue.stored
 	// Also count the retries that wait for their key. Otherwise idle workers would keep claiming retries of a busy
@@ -43,5 +43,7 @@ func (d *Dispatcher) Stored() (n int, running bool) {
 	if d.queue.newFirst && !d.c.KeepOrder {
 		n += d.queue.storedInBacklogs()
 	}
-	return n, !d.suspended() && !d.moving
+	// Retries are claimed in time for the next probe, so that they take turns with new messages.
+	fetching := d.breaker.fetching && d.running()
+	return n, (fetching || !d.suspended()) && !d.unclaimsRetries()
 }
