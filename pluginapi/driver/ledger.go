@@ -19,6 +19,7 @@ type ledger struct {
 	ordered    bool          // the subscription sorts redeliveries; see Subscription.OnUnacked
 	ordersKeys bool          // the source locks a key while its messages are leased
 	locksKeys  bool          // the host relies on the source's key locks; see keyedStream
+	refunds    bool          // the source can requeue a delivery without counting it
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // called on a timer's goroutine when a lease expires
 	onOrphan   func(*entry)  // called for a void delivery that is still leased at the broker
@@ -33,6 +34,9 @@ type ledger struct {
 	acks       lostAcks
 	voids      []pluginapi.Void
 	expired    []any // expired entries, reported in one Void because each Void makes the SDK scan its window
+	// lapsed has the handles of the deliveries that have expired since the last Put, if the source has refunds.
+	// It omits those whose key the source locks, because they keep their order without a refund.
+	lapsed []any
 }
 
 // scope tracks the deliveries of one partition. If the partition is revoked and
@@ -57,6 +61,7 @@ type entry struct {
 	serial        uint64 // position among all deliveries
 	taken         bool   // Receive has returned the delivery
 	released      bool   // the host released it without a verdict; it can be handed back while leased
+	extended      bool   // its latest verdict was an extension; see refundUnkept
 	acking        bool   // its ack is queued, so its lease is still tracked; only if the source orders keys
 	rewound       bool   // the message must run again, because an earlier message's lease expired
 	expired       bool
@@ -77,6 +82,7 @@ func newLedger(caps core.Capabilities, onExpiry func(*lease), onOrphan func(*ent
 	if caps.Unsettled == core.UnsettledOnTimeout {
 		l.leaseTime, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
 		l.ordersKeys, l.newest = caps.OrdersKeys, make(map[string]*entry)
+		l.refunds = caps.Refunds
 	}
 	return l
 }
@@ -130,6 +136,7 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 	if l.ordersKeys { // call identify first, so that a redelivery is not linked to the delivery that it replaces
 		l.linkKeys(deliveries)
 	}
+	l.lapsed = nil
 }
 
 // identify records the identity of e, and voids an earlier delivery of the same
@@ -147,6 +154,7 @@ func (l *ledger) identify(e *entry, identity string) {
 // settle records the result of a verdict, which was sent no earlier than sentAt.
 func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sentAt time.Time) {
 	e, done := v.Handle.(*entry), status == pluginapi.ResultDone
+	e.extended = v.Kind == core.VerdictExtend
 	if l.ordered && done && isFinal(v.Kind) && !l.revoked(e) {
 		l.acks.remember(e.identity, *v) // remember even a successful ack: a dead connection or failover can lose it silently
 	}
@@ -228,6 +236,7 @@ func (l *ledger) revokeAll(returns bool) {
 	clear(l.leases)
 	clear(l.identities)
 	clear(l.newest)
+	l.lapsed = nil
 	l.unsettled, l.acks = 0, lostAcks{forgetful: l.acks.forgetful}
 }
 
@@ -294,6 +303,9 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	l.finish(e)
+	if l.refunds && e.key == "" {
+		l.lapsed = append(l.lapsed, e.handle)
+	}
 	if e.released {
 		return
 	}

@@ -221,13 +221,21 @@ func (s *Subscription) Revoke(scope string) {
 // Give ctx a deadline that leaves time for that commit. The host cancels its handlers shortly
 // before it. HandOver revokes the scopes in any case, and returns an error if the host had not
 // finished. It may be called from any goroutine, but not from fetch or Settle.
+//
+// With leases and Refunds, Read itself may call HandOver before Poll, if the broker will refuse the acks of
+// earlier Reads' deliveries. HandOver then refunds those deliveries instead of revoking them, and waits until
+// Settle has applied all verdicts. The host may keep a running handler's delivery, if no order depends on it.
 func (s *Subscription) HandOver(ctx context.Context, scopes ...string) error {
-	if s.reader.current.Load() != s {
-		return nil
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
+	switch r := s.reader; {
+	case r.current.Load() == s:
+	case !s.Opened.IsZero() && s.ctx.Err() == nil && r.leased() && r.buffer.caps.Refunds:
+		return s.refundEarlier(ctx, scopes)
+	default:
+		return nil
+	}
 	err := s.reader.buffer.handOver(ctx, s, scopes)
 	for _, scope := range scopes {
 		s.Revoke(scope)

@@ -203,19 +203,23 @@ func checkReleasedKey(c *contract) {
 	c.expect(1, "b1#2", "a2")
 }
 
-// Leases survive a server restart. An ack for an earlier delivery is refused, and its message is redelivered
-// with the same attempt number.
+// After a server restart, the host is asked to hand its deliveries over. Their acks are refused, and nothing is
+// fetched until all are back in the queue. They keep their order, and only a nack counts as an attempt.
 func checkRestart(c *contract) {
-	c.publish("a1 b1")
-	c.expect(2, "a1 b1")
+	c.publish("a1 b1 c1 d1")
+	c.expect(4, "a1 b1 c1 d1")
+	acked := make(chan pluginapi.Result, 1)
+	c.sub.(pluginapi.HandoverRequester).SetHandoverFunc(func(context.Context, []string) error {
+		c.sub.(pluginapi.Releaser).Release([]any{c.handles["d1"]})
+		c.settle("a1", pluginapi.Verdict{Kind: core.VerdictRequeue})
+		acked <- c.settle("c1", pluginapi.Verdict{Kind: core.VerdictAck})[0]
+		return nil
+	})
 	c.restart()
-	c.publish("c1 d1")
-	c.expect(1, "c1") // this delivery shows that the transport has reconnected
-	c.requeue("a1", 0)
-	result := c.settle("b1", pluginapi.Verdict{Kind: core.VerdictAck})[0]
-	if result.Status != pluginapi.ResultFailed || result.Fault.Code != core.FaultConflict || result.Fault.Transient {
+	c.publish("e1")
+	c.expect(1, "b1", "c1", "d1", "a1#2", "e1")
+	if result := <-acked; result.Status != pluginapi.ResultFailed || result.Fault.Code != core.FaultConflict || result.Fault.Transient {
 		c.Fatalf("got %+v, want a permanent conflict", result)
 	}
-	c.expect(1, "b1", "a1#2", "d1")
-	c.ack("a1 b1 c1 d1")
+	c.ack("a1 b1 c1 d1 e1")
 }

@@ -4,12 +4,10 @@ package postgres
 
 import (
 	"context"
-	"sync"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
 // failedClaim is a claim (a query that leases messages) whose messages may not have reached the driver.
@@ -18,36 +16,6 @@ type failedClaim struct {
 	pending   bool
 	token     int64
 	delivered []int64 // IDs of the messages that did reach the driver
-}
-
-// failedClaims keeps each subscription's failedClaim through reconnects.
-type failedClaims struct {
-	mu sync.Mutex
-	// The key is the subscription's Stopping channel, which stays the same although each Read gets a new Subscription.
-	byStopping map[<-chan struct{}]*failedClaim
-}
-
-func newFailedClaims() *failedClaims {
-	return &failedClaims{byStopping: make(map[<-chan struct{}]*failedClaim)}
-}
-
-// of returns a subscription's failedClaim. It also drops the entries of subscriptions that have stopped.
-func (f *failedClaims) of(sub *driver.Subscription) *failedClaim {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	claim := f.byStopping[sub.Stopping()]
-	if claim == nil {
-		claim = new(failedClaim)
-		f.byStopping[sub.Stopping()] = claim
-	}
-	for stopping := range f.byStopping {
-		select {
-		case <-stopping:
-			delete(f.byStopping, stopping)
-		default:
-		}
-	}
-	return claim
 }
 
 func (c *failedClaim) record(token int64, deliveries []pluginapi.Delivery) {

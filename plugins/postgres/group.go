@@ -44,9 +44,13 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if err != nil {
 		return err
 	}
+	state := s.states.of(sub)
 	r := &reader{
 		db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease),
-		pollInterval: s.poller.interval, wake: make(chan struct{}, 1), failed: s.failed.of(sub), pacer: newSettlePacer(),
+		pollInterval: s.poller.interval, wake: make(chan struct{}, 1), failed: &state.failed, pacer: newSettlePacer(),
+	}
+	if err := s.refundAfterRestart(ctx, r, state); err != nil {
+		return err
 	}
 	defer s.poller.watch(r)()
 	signal(s.listener.needed)

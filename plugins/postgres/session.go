@@ -21,7 +21,7 @@ type session struct {
 	schema     *schema
 	poller     *poller
 	listener   *listener
-	failed     *failedClaims
+	states     *readStates
 	lastErrors *errorStore
 	log        *slog.Logger
 	instanceID string
@@ -30,7 +30,7 @@ type session struct {
 	background sync.WaitGroup
 }
 
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings], failed *failedClaims) (driver.Session, error) {
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings], states *readStates) (driver.Session, error) {
 	db, err := openDatabase(e.Settings)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], failed *fai
 		db.close()
 		return nil, err
 	}
-	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, failed: failed, log: e.Logger, instanceID: e.InstanceID}
+	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, states: states, log: e.Logger, instanceID: e.InstanceID}
 	s.inspector = newInspector(ctx, db, schema)
 	s.lastErrors = &errorStore{db: db, schema: schema, log: e.Logger}
 	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))

@@ -36,7 +36,7 @@ func New() pluginapi.Transport {
 		Unsettled: core.UnsettledOnTimeout, MaxHold: maxLease, Extend: true,
 		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true, OrdersKeys: true, Refunds: true,
 	}
-	failed := newFailedClaims()
+	states := newReadStates()
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		Capabilities: capabilities,
@@ -55,7 +55,7 @@ func New() pluginapi.Transport {
 		CheckSource:         checkSource,
 		CheckDestination:    func(_ *settings.Settings, name string, _ *core.Publishing) error { return checkName("name", name) },
 		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
-			return dial(ctx, e, failed)
+			return dial(ctx, e, states)
 		},
 	}.Transport()
 }

@@ -25,13 +25,12 @@ type everydayBroker struct {
 	name  string
 	start func(*testing.T) server
 
-	partitioned    bool          // keeps order per key, but not across the topic
-	oneReplica     bool          // run only one replica, because several would receive the same key
-	interrupts     bool          // reassigns a partition without waiting for its handlers
-	refusesOldAcks bool          // refuses acks from before a restart, so prefetched messages run twice
-	forgetsAcks    bool          // may lose older acks in a restart while keeping newer ones
-	needsSession   bool          // the broker stores messages only after the service has connected once
-	ackWait        time.Duration // the redelivery delay for the unacked messages of a closed connection
+	partitioned  bool          // keeps order per key, but not across the topic
+	oneReplica   bool          // run only one replica, because several would receive the same key
+	interrupts   bool          // reassigns a partition without waiting for its handlers
+	forgetsAcks  bool          // may lose older acks in a restart while keeping newer ones
+	needsSession bool          // the broker stores messages only after the service has connected once
+	ackWait      time.Duration // the redelivery delay for the unacked messages of a closed connection
 }
 
 func (b everydayBroker) String() string { return b.name }
@@ -41,7 +40,7 @@ var everydayBrokers = []everydayBroker{
 	{name: "Kafka", start: startKafka, partitioned: true},
 	{name: "RabbitMQ", start: startRabbit},
 	{name: "Pulsar", start: startPulsar, partitioned: true, interrupts: true, forgetsAcks: true},
-	{name: "PostgresQueue", start: startPostgres, refusesOldAcks: true},
+	{name: "PostgresQueue", start: startPostgres},
 	mqttBroker,
 }
 

@@ -93,6 +93,7 @@ func (tr *everydayTrial) restartBroker() {
 	tr.server.start()
 	tr.addToAll(history.Event{Kind: history.Healed})
 	waittest.Until(tr, "the replica is ready again", ready)
+	tr.publish(everydayKeys) // newer messages, which must not overtake those that run again
 	tr.hurry()
 	// Only messages that were in flight, or acked shortly before or during the restart, may run again.
 	tr.limits.Repeats = orderedWorkers + int(backlog*(ackTime+time.Since(began))/crawlTime)

@@ -199,11 +199,14 @@ func (tr *everydayTrial) promises(f flow) history.Promises {
 	always := func(string) bool { return true }
 	redelivers := tr.fault.restarts || tr.fault.deploys
 	sharesKeys := tr.fault.deploys && !tr.broker.oneReplica
+	// A restart has one replica and no failing handler, so keys end on their newest value even without KeepOrder.
+	// The exception is a broker that sends newer messages while lost deliveries wait for their ack timeout.
+	redeliversInOrder := tr.fault.restarts && tr.broker.ackWait == 0
 	return history.Promises{
 		Healthy:       always,
 		MayDuplicate:  func(string) bool { return redelivers },
 		FirstRunOrder: !redelivers,
-		KeyOrder:      f == keepOrderFlow || f == keyFuncFlow && !sharesKeys,
+		KeyOrder:      f == keepOrderFlow || f == keyFuncFlow && !sharesKeys || redeliversInOrder,
 		Forwards:      tr.fault.forwards,
 	}
 }
@@ -211,9 +214,6 @@ func (tr *everydayTrial) promises(f flow) history.Promises {
 // limitsOf returns the repeats and recovery time allowed for f, including the transport's documented extras.
 func (tr *everydayTrial) limitsOf(f flow) history.Costs {
 	limits := tr.limits
-	if tr.fault.restarts && tr.broker.refusesOldAcks && f == byKeyFlow {
-		limits.Repeats = backlog // the whole backlog can be prefetched, and then runs twice
-	}
 	// With KeepOrder, a replica returns its unacked messages at shutdown, so there is no ack wait.
 	if tr.fault.restarts || tr.fault.deploys && !tr.promises(f).KeyOrder {
 		limits.Recovery += tr.broker.ackWait

@@ -6,6 +6,7 @@
 package leasetest
 
 import (
+	"context"
 	"math"
 	"slices"
 	"sync"
@@ -63,9 +64,20 @@ func (m *Message) admitted() bool { return m.place > 0 }
 
 // handle identifies one delivery.
 type handle struct {
-	message  *Message
-	token    int
-	restarts int
+	message *Message
+	token   int
+	server  *server
+}
+
+// server is the broker from one start to the next restart.
+type server struct {
+	running context.Context //nolint:containedctx // ends at the restart
+	stop    context.CancelFunc
+}
+
+func startServer() *server {
+	running, stop := context.WithCancel(context.Background())
+	return &server{running, stop}
 }
 
 // Queue leases the messages that are published to one queue of a memory broker, and acks them there.
@@ -78,15 +90,17 @@ type Queue struct {
 	all         []*Message // oldest first
 	unacked     []*Message // oldest first
 	claims      int
-	restarts    int
 	cursor      int // the index of the first message that the next claim reads
 	lastPlace   int
 	averageSize int64 // average message size in the last claim; the real plugin tracks it per subscription
+
+	server   *server
+	readFrom map[<-chan struct{}]*server // the server of each subscription's deliveries, by its Stopping channel
 }
 
 // NewQueue returns a Queue for the broker's queue with that name, which nobody else may read.
 func NewQueue(broker *memory.Broker, name string, caps core.Capabilities) *Queue {
-	return &Queue{caps: caps, broker: broker, name: name}
+	return &Queue{caps: caps, broker: broker, name: name, server: startServer(), readFrom: make(map[<-chan struct{}]*server)}
 }
 
 // Each calls visit for every message, oldest first. The queue is locked meanwhile.
@@ -100,11 +114,12 @@ func (q *Queue) Each(visit func(*Message)) {
 }
 
 // Restart simulates a server restart. Leases survive it. With the Refunds capability, acks for those leases
-// are refused, and the deliveries do not count as attempts.
+// are refused, so each subscription reconnects and refunds its deliveries.
 func (q *Queue) Restart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.restarts++
+	q.server.stop()
+	q.server = startServer()
 }
 
 // untimed is the profile that the Queue uses to read the memory broker. It has no ack timeout, so the
@@ -173,7 +188,7 @@ func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 			continue
 		}
 		d := pluginapi.Delivery{
-			Handle: handle{m, m.token, q.restarts}, Identity: m.item.Identity, Undecodable: m.item.Fault,
+			Handle: handle{m, m.token, q.server}, Identity: m.item.Identity, Undecodable: m.item.Fault,
 			Message: core.Message{Name: q.name, Headers: m.item.Headers, Payload: m.Payload},
 		}
 		if q.caps.Counts == core.CountNative {
@@ -194,7 +209,7 @@ func (q *Queue) settle(v pluginapi.Verdict) error {
 	switch {
 	case m.Acked, m.GivenUp, h.token != m.token && (q.caps.Refunds || !removes):
 		return driver.ErrStale
-	case removes && q.caps.Refunds && h.restarts != q.restarts:
+	case removes && q.caps.Refunds && h.server != q.server:
 		m.refund(0)
 		return errRestarted
 	case removes:

@@ -17,6 +17,8 @@ import (
 const (
 	pollInterval = 250 * time.Millisecond
 	batchSize    = 10 // the most messages in one fetch or ack request, for a queue without Refunds
+	// maxRestartWait limits the wait for running handlers after a restart, as in the PostgreSQL plugin.
+	maxRestartWait = 3 * time.Second
 )
 
 // Fault is a failure that a test can inject into a Session's verdicts, including lease extensions.
@@ -31,6 +33,7 @@ const (
 
 var (
 	errNoReply   = errors.New("connection timed out")
+	errNewServer = errors.New("the broker has restarted")
 	errThrottled = &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "throttled"}
 )
 
@@ -69,9 +72,12 @@ func (s *Session) Transport() pluginapi.Transport {
 func (s *Session) Ping(context.Context) error { return s.Call(func() {}) }
 
 // Read implements driver.Session.
-func (s *Session) Read(_ context.Context, sub *driver.Subscription) error {
+func (s *Session) Read(ctx context.Context, sub *driver.Subscription) error {
+	restarted := context.Background() // ends when the broker restarts, if that concerns the subscription
 	if s.queue.caps.Refunds {
 		sub.NeverAckUnseen()
+		restarted = s.refundAfterRestart(ctx, sub)
+		defer context.AfterFunc(restarted, func() { sub.Fail(errNewServer) })()
 	} else {
 		sub.BatchAcks(batchSize)
 	}
@@ -79,6 +85,9 @@ func (s *Session) Read(_ context.Context, sub *driver.Subscription) error {
 	return sub.Poll(func(ctx context.Context, room pluginapi.Room) error {
 		if !s.awaitMessage(ctx) {
 			return nil
+		}
+		if restarted.Err() != nil {
+			return errNewServer
 		}
 		if !s.queue.caps.Refunds {
 			room.Messages = min(room.Messages, batchSize)
@@ -88,6 +97,26 @@ func (s *Session) Read(_ context.Context, sub *driver.Subscription) error {
 		sub.Put(deliveries...)
 		return err
 	})
+}
+
+// refundAfterRestart returns the subscription's deliveries if the broker has restarted since they were fetched.
+// The context that it returns ends at the next restart.
+func (s *Session) refundAfterRestart(ctx context.Context, sub *driver.Subscription) context.Context {
+	q := s.queue
+	q.mu.Lock()
+	current, previous := q.server, q.readFrom[sub.Stopping()]
+	q.mu.Unlock()
+	if previous != nil && previous != current {
+		wait, cancel := context.WithTimeout(ctx, min(maxRestartWait, q.caps.MaxHold/3))
+		defer cancel()
+		_ = sub.HandOver(wait, "") // after a timeout, it has still refunded the messages
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if ctx.Err() == nil {
+		q.readFrom[sub.Stopping()] = current
+	}
+	return current.running
 }
 
 // awaitMessage waits until a message can be claimed. It returns false if ctx ends first.

@@ -29,6 +29,7 @@ unix_socket_dir =
 auth_type = any
 pool_mode = transaction
 server_round_robin = 1
+server_login_retry = 1
 `
 
 // PgBouncer starts PgBouncer in transaction mode, and returns the URL of a new, empty database

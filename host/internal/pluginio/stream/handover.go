@@ -128,6 +128,7 @@ func (h *handover) onAlarm() {
 	case !h.overdue:
 		h.overdue, h.last = true, 0
 		c.source.o.Clock.Set(&h.alarm, h.deadline)
+		h.keepRunning()
 	default:
 		for i := c.window.first; i != nil; i = i.next {
 			if i.handover == h {
@@ -136,6 +137,20 @@ func (h *handover) onAlarm() {
 		}
 	}
 	c.sink.Sweep(nil)
+}
+
+// keepRunning takes the items that Options.KeepsRunning allows out of the handover. It extends their leases
+// at once, which tells the plugin not to refund them.
+func (h *handover) keepRunning() {
+	s := h.conn.source
+	for i := h.conn.window.first; i != nil; i = i.next {
+		if i.handover == h && extends(i.Caps) && s.o.KeepsRunning != nil && s.o.KeepsRunning(i.Caps) {
+			i.handover = nil
+			h.items--
+			i.extendAt = time.Since(i.Received)
+			s.extendBy(time.Now())
+		}
+	}
 }
 
 // endHandover releases a leaving item that has no verdict yet, because the plugin is waiting for one.
