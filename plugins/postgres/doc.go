@@ -19,6 +19,9 @@
 //  3. A nack stores the handler's error with the message, and makes the delivery due after its delay.
 //  4. An ack deletes both rows.
 //
+// After a restart or failover, acks of earlier deliveries are refused, because the handlers' writes may be
+// lost. A subscription therefore returns those deliveries to the queue before it claims again.
+//
 // Idle subscriptions wait for a notification, and share one query that polls for them all.
 //
 // Claims and acks hold an advisory lock on their group. Each is a single query with a small result,
