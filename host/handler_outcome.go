@@ -24,7 +24,8 @@ import (
 //
 // A rebalance waits for running handlers, and cancels them shortly before the broker's timeout
 // or the drain limit. Under [KeepOrder], a handler is also cancelled when its replica has lost
-// the key, or can no longer confirm that it has it. A handler that returns an error after that
+// the key, or can no longer confirm that it has it. After PostgreSQL restarts, its transport cancels
+// slow handlers whose messages must run again in order. A handler that returns an error after that
 // uses no attempt, and its message runs again.
 var ErrReassigned = settlement.ErrReassigned
 
