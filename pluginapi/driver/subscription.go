@@ -229,7 +229,8 @@ func (s *Subscription) HandOver(ctx context.Context, scopes ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	switch r := s.reader; {
+	r := s.reader
+	switch {
 	case r.current.Load() == s:
 	case !s.Opened.IsZero() && s.ctx.Err() == nil && r.leased() && r.buffer.caps.Refunds:
 		return s.refundEarlier(ctx, scopes)
