@@ -4,6 +4,7 @@ package retries_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
@@ -88,6 +90,37 @@ func TestMessageThatKeepsSnoozingIsNotTheCircuitsOnlyProbe(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if got := broker.Totals("orders"); got.Acked != 1 {
 			t.Errorf("got %v, want the good message acked", got)
+		}
+	})
+}
+
+func TestSnoozedRetryLetsOtherStoredRetriesProbeAndKeepsItsDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newCircuitService(t, hosttest.Group(), host.WithJournal(memjournal.New().Open("a", nil)))
+		var mu sync.Mutex
+		runs := make(map[string]int)
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			mu.Lock()
+			defer mu.Unlock()
+			name := string(m.Value)
+			runs[name]++
+			switch {
+			case runs[name] == 1, name == "recovers" && runs[name] < 5:
+				return rig.ErrBroken
+			case name == "snoozes":
+				return host.Snooze(time.Millisecond, nil)
+			case name == "sleeps":
+				return host.Snooze(10*time.Minute, nil)
+			}
+			return nil
+		}, touchyCircuit, host.LocalRetries(), host.Workers(4), rig.Every(time.Millisecond))
+		s.Launch(t)
+		broker.Publish("orders", memory.Text("snoozes"), memory.Text("sleeps"), memory.Text("recovers"))
+		time.Sleep(30 * time.Second)
+		mu.Lock()
+		defer mu.Unlock()
+		if runs["recovers"] != 5 || runs["sleeps"] != 2 {
+			t.Errorf("got the runs %v, want 5 of recovers and 2 of sleeps", runs)
 		}
 	})
 }

@@ -49,6 +49,8 @@ type breaker struct {
 	trips int    // how often the circuit has opened since it was last closed
 	alarm clock.Alarm
 
+	snoozed bool // the result that last opened the circuit was a snooze
+
 	fetchAlarm clock.Alarm
 	fetching   bool // the circuit is open, but the source already has credit for the next probe
 
@@ -151,6 +153,7 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	case CircuitOpen:
 		pause := backoff.Delay(b.Pause, b.Longest, b.trips)
 		b.trips++
+		b.snoozed = r.Snooze
 		end := time.Now().Add(pause)
 		d.executor.Clock.Set(&b.alarm, end)
 		d.executor.Clock.Set(&b.fetchAlarm, end.Add(-min(pause/2, maxProbeLead)))

@@ -183,9 +183,8 @@ func (d *Dispatcher) Wake() {
 
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
-	unclaim := d.unclaimsRetries() && j.item.Origin == stream.FromStoredRetry
 	// A handover does not wait for a pause to end.
-	if !unclaim && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
+	if !d.unclaims(j) && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
 		return false
 	}
 	var extra jobExtra
@@ -196,9 +195,20 @@ func (d *Dispatcher) discard(j job) bool {
 	return true
 }
 
-// unclaimsRetries reports whether stored retries go back to the journal, where another replica can
-// claim them, and an operator can change them.
-func (d *Dispatcher) unclaimsRetries() bool { return d.moving || d.withheld() }
+// unclaims reports whether j is a stored retry that goes back to the journal, where another replica can
+// claim it, and an operator can change it.
+func (d *Dispatcher) unclaims(j job) bool {
+	switch {
+	case j.item.Origin != stream.FromStoredRetry:
+		return false
+	case d.paused || d.moving:
+		return true
+	case j.wasSeen(): // the journal has neither the delay nor the count of its snoozes
+		return false
+	default: // after a snooze, the retries keep their places, or the snoozed message would be every probe
+		return d.withheld() && !d.breaker.snoozed
+	}
+}
 
 // discardFollower discards a job if an earlier message of its key may have failed in the journal, or gone
 // back to the broker. It reports whether it did.

@@ -44,6 +44,6 @@ func (d *Dispatcher) Stored() (n int, running bool) {
 		n += d.queue.storedInBacklogs()
 	}
 	// Retries are claimed in time for the next probe, so that they take turns with new messages.
-	fetching := d.breaker.fetching && d.running()
-	return n, (fetching || !d.suspended()) && !d.unclaimsRetries()
+	fetching := d.breaker.fetching && d.running() && !d.paused
+	return n, (fetching || !d.suspended()) && !d.moving
 }

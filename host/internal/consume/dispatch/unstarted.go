@@ -61,7 +61,9 @@ func (d *Dispatcher) ReturnUnstarted() {
 }
 
 // isUnstarted reports whether no handler has seen a job, and the source would not count its return as a delivery.
-func isUnstarted(j job) bool { return j.item.Refundable() && (j.extra == nil || !j.extra.seen) }
+func isUnstarted(j job) bool { return j.item.Refundable() && !j.wasSeen() }
+
+func (j job) wasSeen() bool { return j.extra != nil && j.extra.seen }
 
 // hasLockedKey reports whether the source delivers no other message of the job's key to another replica.
 func (j job) hasLockedKey() bool { return j.key != nil && j.item.LocksKey(j.key.name) }
