@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,11 @@ const (
 func large(text string) string { return text + strings.Repeat(" ", largeSize-len(text)) }
 
 func textOf(m *rig.RawMessage) string { return strings.TrimSpace(string(m.Value)) }
+
+func hang(ctx context.Context, _ *rig.RawMessage) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
 
 // slowHandler takes a second for each message, and counts its calls.
 type slowHandler struct {
@@ -115,10 +121,6 @@ func TestBusySubscriptionGetsTheMemoryOfIdleOnesAndIsReportedAsHeldBack(t *testi
 func TestWaitingMessagesLeaveMemoryForOthers(t *testing.T) {
 	snooze := func(context.Context, *rig.RawMessage) error { return host.Snooze(time.Hour, nil) }
 	retry := func(context.Context, *rig.RawMessage) error { return host.RetryAfter(time.Hour, nil) }
-	hang := func(ctx context.Context, _ *rig.RawMessage) error {
-		<-ctx.Done()
-		return ctx.Err()
-	}
 	for name, c := range map[string]struct {
 		wait   host.Handler[[]byte]
 		rules  []host.Rule
@@ -145,6 +147,55 @@ func TestWaitingMessagesLeaveMemoryForOthers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A budget of roomForSeven has room for seven messages of hugeSize, and a window without a budget for ten.
+const (
+	roomForSeven = 112 << 20
+	hugeSize     = 900_000
+)
+
+func huge(text string) string { return text + strings.Repeat(" ", hugeSize-len(text)) }
+
+func TestHungHandlersOfLargeMessagesDelayOthersForOnlyAMinute(t *testing.T) {
+	for name, hangsAt := range map[string]uint64{"new messages": 1, "stored retries": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := rig.NewLocal(t, rig.AcksOnly(), false)
+				r.Opts = []host.Option{host.WithMemoryBudget(roomForSeven)}
+				r.Wrap = memjournal.New().Open("a", nil).Alone()
+				var handled atomic.Bool
+				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
+					switch {
+					case m.Attempt() < hangsAt:
+						return host.RetryAfter(time.Second, nil)
+					case textOf(m) == "hangs":
+						return hang(ctx, m)
+					}
+					handled.Store(true)
+					return nil
+				}, host.Workers(16), host.LocalRetries())
+				r.Send(slices.Repeat([]string{huge("hangs")}, 7)...)
+				r.After(10 * time.Second)
+				r.Send("other")
+				r.After(45 * time.Second)
+				r.Expect("false", handled.Load())
+				r.After(15 * time.Second)
+				r.Expect("true", handled.Load())
+			})
+		})
+	}
+}
+
+func TestMessagesThatNoWorkerCanStartExceedTheBudgetOnlySlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTightRig(t, rig.AcksOnly(), false)
+		r.Window = []host.SubscriptionOption{host.Window(16, 0)}
+		r.Start(hang, host.Workers(1))
+		r.Send(slices.Repeat([]string{huge("x")}, 10)...)
+		r.After(10 * time.Minute)
+		r.Expect("5", r.Counts().Counters.Received)
+	})
 }
 
 func TestMessagesForAFailingDestinationLeaveMemoryForOthers(t *testing.T) {

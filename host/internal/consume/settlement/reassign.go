@@ -35,6 +35,7 @@ type ownershipWatch struct {
 // Run notes that a handler is about to get the delivery. cancel cancels that handler.
 func (a *attempt) Run(cancel func(cause error)) {
 	a.cancel = cancel
+	a.item.SetRunning(true)
 	if until, limited := a.item.OwnedUntil(); limited {
 		a.e.watchOwnership(until)
 	}

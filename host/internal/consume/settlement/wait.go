@@ -121,6 +121,7 @@ func (w *waiter) notifyOf(phase Phase) {
 func (w *waiter) start(next wait) (token uint64) {
 	if item := w.s.item; item != nil {
 		item.Watcher = w
+		item.SetRunning(false)
 	}
 	w.detached, w.current = true, next
 	w.token++

@@ -53,6 +53,7 @@ type Item struct {
 	awaited    bool // the plugin has not yet answered the item's verdict
 	credited   bool // the item counts against the window
 	waiting    bool // the item may stay unsettled for a long time; see MarkWaiting
+	running    bool // a handler has the item; see SetRunning
 	weight     uint64
 	extendAt   time.Duration // when to extend the lease, relative to Received; 0 if it cannot be extended
 	extensions int           // lease extensions that the plugin has not answered
@@ -218,7 +219,7 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(core.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
-	i.Rescued, i.Requeued, i.revoked, i.taken, i.settled = false, false, false, false, false
+	i.Rescued, i.Requeued, i.revoked, i.taken, i.settled, i.running = false, false, false, false, false, false
 	c.source.free = append(c.source.free, i)
 }
 

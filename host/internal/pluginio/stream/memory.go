@@ -17,6 +17,10 @@ func (i *Item) MarkWaiting() {
 	i.conn.source.updateByteCredit()
 }
 
+// SetRunning notes whether a handler has the item. If so, the item counts as waiting after StuckAfter, however
+// many others already do. The number of workers bounds such items. A caller of MarkWaiting need not turn it off.
+func (i *Item) SetRunning(on bool) { i.running = on }
+
 // SetProbing lifts the memory budget while a circuit breaker prefetches messages to probe with.
 func (s *Source) SetProbing(on bool) {
 	s.probing = on
@@ -71,13 +75,16 @@ func (w *window) markWaiting(i *Item) {
 }
 
 func (w *window) markStuck() {
-	for i := w.first; i != nil && time.Since(i.Received) >= w.patience(); i = i.next {
-		w.markWaiting(i)
+	now := time.Now()
+	for i := w.first; i != nil && now.Sub(i.Received) >= StuckAfter; i = i.next {
+		if i.running || now.Sub(i.Received) >= w.patience() {
+			w.markWaiting(i)
+		}
 	}
 }
 
-// patience returns StuckAfter, doubled for each MiB of deliveries that already count as waiting. An outage in
-// which all handlers hang would otherwise fill every window within minutes.
+// patience replaces StuckAfter for a delivery that is not in a handler. It doubles for each MiB of deliveries that
+// already count as waiting. An outage would otherwise fill every window within minutes, however few workers it has.
 func (w *window) patience() time.Duration {
 	const maxDoublings = 6
 	return StuckAfter << min(w.waitingBytes>>20, maxDoublings)
