@@ -18,8 +18,11 @@ import (
 // to GOMEMLIMIT times the number of processes.
 //
 // About 5% of the budget is for messages; the rest covers their copies, garbage and the
-// processes themselves. Once a second, the host divides that part among the busy windows, stored
-// retries, replays and outbox relays. Each can always take one more message beside its snoozed ones.
+// processes themselves. With package service, that part grows to as much as 13% if GOMEMLIMIT times
+// the number of processes fits in the budget.
+//
+// Once a second, the host divides the messages' part among the busy windows, stored retries, replays
+// and outbox relays. Each can always take one more message beside its snoozed ones.
 // A tight budget therefore slows a service down, but costs no message, attempt or order.
 //
 // The budget leaves a window alone if [Window] sets its bytes, or if its source drops its overflow,

@@ -20,6 +20,11 @@ const (
 	// copiesPerMessage is the memory used per byte of a message. A client library, gRPC and a decoder each
 	// copy it, and uncollected garbage doubles that. Large messages also overshoot a byte limit.
 	copiesPerMessage = 16
+	// copiesUnderGoLimit replaces copiesPerMessage if Variable keeps the processes within the budget. Go then
+	// collects the garbage before it uses up the budget.
+	copiesUnderGoLimit = 7
+	// copiesInHost is the part of copiesUnderGoLimit that must fit within the Go limit of the host's own process.
+	copiesInHost = 4
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85
 	// minGoLimit keeps a busy process from spending its time on garbage collection.
@@ -37,6 +42,8 @@ type Budget struct {
 	Total     int64  // the limit in bytes; 0 if there is no budget
 	Source    string // describes where a default Total came from
 	Processes int
+
+	perProcess int64 // the limit from Variable; 0 unless the processes' limits together fit in Total
 }
 
 type environmentKey struct{}
@@ -51,13 +58,17 @@ func WithEnvironment(ctx context.Context, e Environment) context.Context {
 func Choose(ctx context.Context, setting *int64, plugins int) Budget {
 	e, _ := ctx.Value(environmentKey{}).(Environment)
 	b := Budget{Processes: 1 + plugins}
-	switch n := int64(b.Processes); {
+	n := int64(b.Processes)
+	switch {
 	case setting != nil:
 		b.Total = *setting
 	case e.Container > 0:
 		b.Total, b.Source = e.Container, "the container's limit"
 	case e.PerProcess > 0 && e.PerProcess < math.MaxInt64/n:
 		b.Total, b.Source = e.PerProcess*n, Variable+" for each process"
+	}
+	if e.PerProcess <= b.Total/n {
+		b.perProcess = e.PerProcess
 	}
 	return b
 }
@@ -71,7 +82,8 @@ func (b Budget) Messages() int64 {
 		return 0
 	}
 	spare := max(b.Total-b.Idle(), b.Total/4) // allow at least a quarter, because Idle is only an estimate
-	n := max(spare/copiesPerMessage, 1)
+	underGoLimit := min(spare/copiesUnderGoLimit, b.perProcess/copiesInHost)
+	n := max(spare/copiesPerMessage, underGoLimit, 1)
 	if n > mebibyte {
 		n -= n % mebibyte // round down to whole MiB for display
 	}

@@ -27,6 +27,28 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+func TestMessagesGetMoreOfTheBudgetIfGoLimitsTheGarbage(t *testing.T) {
+	for name, c := range map[string]struct {
+		container, perProcess int64 // in MiB
+		plugins               int
+		want                  int64 // in MiB
+	}{
+		"only a container":                   {256, 0, 1, 14},
+		"only GOMEMLIMIT":                    {0, 110, 1, 26},
+		"both":                               {256, 110, 1, 27},
+		"GOMEMLIMIT is the container's size": {256, 256, 1, 14},
+		"GOMEMLIMIT leaves out a plugin":     {256, 110, 2, 13},
+		"small GOMEMLIMIT":                   {256, 32, 1, 14},
+		"all messages must fit in the host":  {0, 110, 3, 27},
+		"tiny container":                     {48, 20, 1, 2},
+	} {
+		ctx := WithEnvironment(t.Context(), Environment{Container: c.container * mebibyte, PerProcess: c.perProcess * mebibyte})
+		if got := Choose(ctx, nil, c.plugins).Messages(); got != c.want*mebibyte {
+			t.Errorf("%s: got %d bytes, want %d MiB", name, got, c.want)
+		}
+	}
+}
+
 func TestGoLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		total    int64
