@@ -25,7 +25,7 @@ import (
 // build creates the host's runtime components. Of these, it starts only the clock.
 func (r *run) build() {
 	o := r.opts
-	r.clock, r.messages = clock.New(), budget.New(r.memory.Messages())
+	r.clock, r.messages = clock.New(), budget.New(r.memory.Messages(), r.memory.StuckMessages())
 	routes := &storedRoutes{topology: &r.topology}
 	for _, a := range r.endpoints {
 		a.sharesJournalServer = o.journal.SharesServer(a.settings)

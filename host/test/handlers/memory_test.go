@@ -187,6 +187,24 @@ func TestHungHandlersOfLargeMessagesDelayOthersForOnlyAMinute(t *testing.T) {
 	}
 }
 
+func TestHungHandlersOfManySubscriptionsExceedTheBudgetOnlySlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := rig.NewLocal(t, rig.AcksOnly(), false)
+		r.Opts = []host.Option{host.WithMemoryBudget(roomForSeven)}
+		host.Handle(r.Declare(), hang, host.Workers(16))
+		others := []string{"a", "b", "c"}
+		for _, name := range others {
+			host.Handle(r.In.Subscription(name), hang, host.Workers(16))
+		}
+		r.Serve(t)
+		for _, name := range append(others, "orders") {
+			r.Broker.Deliver(name, slices.Repeat([]hosttest.Message{hosttest.Text(huge("x"))}, 10)...)
+		}
+		r.After(15 * time.Minute)
+		r.Expect("6", r.Counts().Counters.Received)
+	})
+}
+
 func TestMessagesThatNoWorkerCanStartExceedTheBudgetOnlySlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTightRig(t, rig.AcksOnly(), false)

@@ -25,6 +25,8 @@ const (
 	copiesUnderGoLimit = 7
 	// copiesInHost is the part of copiesUnderGoLimit that must fit within the Go limit of the host's own process.
 	copiesInHost = 4
+	// copiesWhileStuck replaces copiesPerMessage for messages whose handlers hang, since those make little garbage.
+	copiesWhileStuck = 5
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85
 	// minGoLimit keeps a busy process from spending its time on garbage collection.
@@ -81,14 +83,16 @@ func (b Budget) Messages() int64 {
 	if b.Total == 0 {
 		return 0
 	}
-	spare := max(b.Total-b.Idle(), b.Total/4) // allow at least a quarter, because Idle is only an estimate
-	underGoLimit := min(spare/copiesUnderGoLimit, b.perProcess/copiesInHost)
-	n := max(spare/copiesPerMessage, underGoLimit, 1)
+	underGoLimit := min(b.spare()/copiesUnderGoLimit, b.perProcess/copiesInHost)
+	n := max(b.spare()/copiesPerMessage, underGoLimit, 1)
 	if n > mebibyte {
 		n -= n % mebibyte // round down to whole MiB for display
 	}
 	return n
 }
+
+// StuckMessages returns the total size of the messages that still fit in the budget if their handlers hang.
+func (b Budget) StuckMessages() int64 { return b.spare() / copiesWhileStuck }
 
 // GoLimit returns the Go memory limit to set for each process. It is 0 if there is no budget, or if
 // the user has set Variable.
@@ -98,3 +102,6 @@ func (b Budget) GoLimit() int64 {
 	}
 	return max(b.Total/100*goPercent/int64(b.Processes), minGoLimit)
 }
+
+// spare returns the memory that the idle processes leave. It is at least a quarter, because Idle is only an estimate.
+func (b Budget) spare() int64 { return max(b.Total-b.Idle(), b.Total/4) }

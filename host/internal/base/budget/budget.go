@@ -29,18 +29,20 @@ const (
 // Budget divides bytes among shares. A nil Budget gives each share its maximum.
 type Budget struct {
 	bytes, floor int64
+	ceiling      int64
 	filled       chan struct{} // signaled when a share becomes full
 
 	mu     sync.Mutex
 	shares []*Share
 }
 
-// New returns a budget of the given size, or nil if that is 0.
-func New(bytes int64) *Budget {
+// New returns a budget of the given size, or nil if that is 0. Waiting messages can exceed that size. The budget
+// is overdrawn while its shares hold more than ceiling.
+func New(bytes, ceiling int64) *Budget {
 	if bytes == 0 {
 		return nil
 	}
-	return &Budget{bytes: bytes, floor: min(bytes, usualFloor), filled: make(chan struct{}, 1)}
+	return &Budget{bytes: bytes, floor: min(bytes, usualFloor), ceiling: ceiling, filled: make(chan struct{}, 1)}
 }
 
 // Add returns a new share with a limit <= most. If the callback divided is not nil, Run calls it after
@@ -95,7 +97,12 @@ func (b *Budget) Run(ctx context.Context) {
 func (b *Budget) update() (anyFull bool) {
 	b.mu.Lock()
 	shares := slices.Clone(b.shares)
+	var held int64
 	for _, s := range shares {
+		held += s.peak.Load()
+	}
+	for _, s := range shares {
+		s.overdrawn.Store(held > b.ceiling)
 		s.updateDemand()
 		anyFull = anyFull || s.wasFull.Load()
 	}

@@ -23,7 +23,7 @@ func TestBudgetIsDividedByUse(t *testing.T) {
 		"floors exceed the budget":          {1, []int64{full, full, full}, []int64{1, 1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := New(c.bytes * unit)
+			b := New(c.bytes*unit, c.bytes*unit)
 			var shares []*Share
 			for _, held := range c.held {
 				s := b.Add(most*unit, nil)
@@ -44,7 +44,7 @@ func TestBudgetIsDividedByUse(t *testing.T) {
 
 func TestBytesOfIdleAndRemovedSharesGoToTheOthers(t *testing.T) {
 	const bytes = 1 << 20
-	b := New(bytes)
+	b := New(bytes, bytes)
 	busy, idle, removed := b.Add(bytes, nil), b.Add(bytes, nil), b.Add(bytes, nil)
 	idle.Use(bytes, true)
 	b.Remove(removed)
@@ -61,7 +61,7 @@ func TestBytesOfIdleAndRemovedSharesGoToTheOthers(t *testing.T) {
 func TestBurstDoesNotWaitForAWholeInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const bytes = 1 << 20
-		b := New(bytes)
+		b := New(bytes, bytes)
 		s, _ := b.Add(bytes, nil), b.Add(bytes, nil)
 		go b.Run(t.Context())
 		s.Use(bytes/2, true)
@@ -73,7 +73,7 @@ func TestBurstDoesNotWaitForAWholeInterval(t *testing.T) {
 }
 
 func TestWaitingBytesDoNotRaiseTheMaximum(t *testing.T) {
-	if got := New(1).Add(100, nil).Limit(1000); got != 100 {
+	if got := New(1, 1).Add(100, nil).Limit(1000); got != 100 {
 		t.Errorf("got a limit of %d, want 100", got)
 	}
 }

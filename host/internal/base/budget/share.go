@@ -20,7 +20,8 @@ type Share struct {
 	peak atomic.Int64
 	full atomic.Bool
 
-	wasFull atomic.Bool // the value of full in the previous interval
+	wasFull   atomic.Bool // the value of full in the previous interval
+	overdrawn atomic.Bool
 
 	// Guarded by the budget's lock.
 	demand, granted int64
@@ -52,6 +53,9 @@ func (s *Share) Room(held, waiting int64) int64 {
 
 // HeldBack reports whether the owner has recently wanted more than the budget can give. s may be nil.
 func (s *Share) HeldBack() bool { return s != nil && s.wasFull.Load() && s.limit.Load() < s.most }
+
+// Overdrawn reports whether all shares together have recently held more than the budget's ceiling. s may be nil.
+func (s *Share) Overdrawn() bool { return s != nil && s.overdrawn.Load() }
 
 // updateDemand sets the demand to twice the peak use. Demand falls gradually, so that it outlasts a short lull.
 func (s *Share) updateDemand() {

@@ -17,8 +17,8 @@ func (i *Item) MarkWaiting() {
 	i.conn.source.updateByteCredit()
 }
 
-// SetRunning notes whether a handler has the item. If so, the item counts as waiting after StuckAfter, however
-// many others already do. The number of workers bounds such items. A caller of MarkWaiting need not turn it off.
+// SetRunning notes whether a handler has the item, which decides when it counts as stuck. That no longer matters
+// after MarkWaiting.
 func (i *Item) SetRunning(on bool) { i.running = on }
 
 // SetProbing lifts the memory budget while a circuit breaker prefetches messages to probe with.
@@ -30,7 +30,7 @@ func (s *Source) SetProbing(on bool) {
 // MemoryDivided applies the new limit of Options.Memory after the budget was redistributed.
 func (s *Source) MemoryDivided() {
 	if s.conn != nil {
-		s.conn.window.markStuck()
+		s.conn.markStuck()
 		s.updateByteCredit()
 		s.reportMemory()
 	}
@@ -40,7 +40,7 @@ func (s *Source) MemoryDivided() {
 func (in *Injector) WaitingBytes() int64 {
 	in.conn.mu.Lock()
 	defer in.conn.mu.Unlock()
-	in.conn.window.markStuck()
+	in.conn.markStuck()
 	return int64(in.conn.window.waitingBytes)
 }
 
@@ -74,17 +74,20 @@ func (w *window) markWaiting(i *Item) {
 	}
 }
 
-func (w *window) markStuck() {
-	now := time.Now()
+// markStuck marks the old deliveries as waiting. One that is in a handler needs only StuckAfter, so that hung
+// handlers do not leave the other workers idle. That exception ends while the budget is overdrawn.
+func (c *conn) markStuck() {
+	w, now := &c.window, time.Now()
+	overdrawn := c.source.o.Memory.Overdrawn()
 	for i := w.first; i != nil && now.Sub(i.Received) >= StuckAfter; i = i.next {
-		if i.running || now.Sub(i.Received) >= w.patience() {
+		if i.running && !overdrawn || now.Sub(i.Received) >= w.patience() {
 			w.markWaiting(i)
 		}
 	}
 }
 
-// patience replaces StuckAfter for a delivery that is not in a handler. It doubles for each MiB of deliveries that
-// already count as waiting. An outage would otherwise fill every window within minutes, however few workers it has.
+// patience returns StuckAfter, doubled for each MiB of deliveries that already count as waiting. An outage in
+// which all handlers hang would otherwise fill every window within minutes.
 func (w *window) patience() time.Duration {
 	const maxDoublings = 6
 	return StuckAfter << min(w.waitingBytes>>20, maxDoublings)

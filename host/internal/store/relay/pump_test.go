@@ -25,7 +25,7 @@ func TestMemoryBudgetLimitsTheLanesOfARead(t *testing.T) {
 		"failing lane": {budget: tight, held: tight, failing: true, want: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPump(&Relay{Options: Options{Memory: budget.New(c.budget)}}, Endpoint{})
+			p := newPump(&Relay{Options: Options{Memory: budget.New(c.budget, c.budget)}}, Endpoint{})
 			p.busy[1] = load{c.held, time.Now().Add(-c.age)}
 			if c.failing {
 				p.resting.lanes[1] = new(rest)
