@@ -18,7 +18,7 @@ import (
 // to GOMEMLIMIT times the number of processes.
 //
 // About 5% of the budget is for messages; the rest covers their copies, garbage and the
-// processes themselves. With package service, that part grows to as much as 13% if GOMEMLIMIT times
+// processes themselves. With package service, that part grows to about 12% if GOMEMLIMIT times
 // the number of processes fits in the budget.
 //
 // Once a second, the host divides the messages' part among the busy windows, stored retries, replays
