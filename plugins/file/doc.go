@@ -18,6 +18,9 @@
 // internal/position, and counts its backlog in the background. The file format and its
 // terms are described in internal/format.
 //
+// Readers do not search damaged bytes for records. A payload can itself contain a stream file, so a
+// search could deliver records that were never published.
+//
 // # Keys and files
 //
 // A key has 1 to 249 letters, digits, ".", "_" or "-". The keys ruststream-internal and

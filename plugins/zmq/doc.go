@@ -46,12 +46,16 @@
 //
 // On an incoming request, the plugin sets reply-to to "zmq-reply:" and the peer's identity in
 // lowercase hex. A REQ peer's identity gets a random suffix per connection, so that it never
-// receives an old reply. A second DEALER with the same identity is refused.
+// receives an old reply. A second DEALER with the same identity is refused. If it replaced the
+// first, the two would disconnect each other forever.
 //
 // A proxy's envelope is appended to reply-to, and repeated in the reply. It has up to 16 routing
 // frames and ends with an empty one (RFC 28). A DEALER can omit the empty frame, except with
 // multipart framing or a fixed identity behind a proxy. In the default framing, responders behind a
 // proxy cannot be REP sockets.
+//
+// All these frames travel inside the message, so they survive retries, and the plugin keeps no
+// state for a request.
 //
 // # Publishing
 //
@@ -60,8 +64,9 @@
 // queued, and refused if the queue is full.
 //
 // A bound queue or fan-out can publish to its own subscription. Its retry copies stay in the
-// plugin, and go ahead of new messages without starving them. A copy has the subscription's name,
-// so a fan-out copy loses the part after the prefix.
+// plugin, because on the socket they would deadlock behind new messages. They go ahead of those
+// without starving them. A copy has the subscription's name, so a fan-out copy loses the part after
+// the prefix.
 //
 // # Heartbeats
 //
