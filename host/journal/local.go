@@ -15,11 +15,8 @@ import (
 // an entry by one with the same Key. Within a batch, IDs follow the order of Add only
 // for entries with the same order key or the same Awaits. It declines to claim a new entry
 // that has a Key. After an error nothing has changed, not even the claims.
+// It syncs only the batches that must survive a power failure.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
-	level := unsynced
-	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
-		level = synced
-	}
 	released, removed := stored.ParseIDs(b.Release), stored.ParseIDs(b.Remove)
 	for i := range b.Reschedule {
 		released = append(released, stored.ParseID(b.Reschedule[i].ID))
@@ -35,7 +32,7 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	defer j.claimsMu.Unlock()
 	ended, claimed := j.claims.remove(released), make(claims)
 	share := shareFor(len(b.Add)+len(b.DeadLetters)-replaced, len(b.Reschedule)+replaced)
-	err := j.db.writeLeaving(ctx, level, share, func() error {
+	err := j.db.writeBatch(ctx, &b, share, func() error {
 		if err := j.db.rescheduleLocal(b.Reschedule); err != nil {
 			return err
 		}

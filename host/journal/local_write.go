@@ -4,6 +4,7 @@ package journal
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"slices"
@@ -15,6 +16,32 @@ import (
 )
 
 const queueByName = "SELECT id FROM local_queues WHERE endpoint = ? AND subscription = ?"
+
+// writeBatch is like writeLeaving, but syncs only if b needs that. It decides again after waiting for another
+// process, which may have cancelled the later entries of an order key.
+func (d *database) writeBatch(ctx context.Context, b *localretry.Batch, share logShare, f func() error) error {
+	return d.read(ctx, func() error {
+		needsSync, err := stored.NeedsSync(b, d.includesLast)
+		if err != nil {
+			return err
+		}
+		level := unsynced
+		if needsSync {
+			level = synced
+		}
+		return d.transactWithReserve(level, share, f)
+	})
+}
+
+// includesLast reports whether one of the entries is the last with its order key. It reads no entries if the
+// journal has no order keys.
+func (d *database) includesLast(ids []int64) (found bool, err error) {
+	err = d.queryRow(`SELECT CASE WHEN EXISTS (SELECT * FROM local_lines)
+		THEN EXISTS (SELECT * FROM json_each(?) j CROSS JOIN local_entries e ON e.id = j.value
+			WHERE e.id = (SELECT max(id) FROM local_entries WHERE line = e.line))
+		ELSE FALSE END`, []any{numberList(ids)}, &found)
+	return found, err
+}
 
 func (d *database) queueID(endpoint, subscription string) (int64, error) {
 	return d.findOrInsert(queueByName, "INSERT INTO local_queues (endpoint, subscription) VALUES (?, ?) RETURNING id", endpoint, subscription)

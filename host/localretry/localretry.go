@@ -42,7 +42,9 @@ import (
 // of ordinary claims. A store that ignores Awaits gets these entries back every 30 seconds.
 type Store interface {
 	// WriteLocal applies a batch atomically and durably. A batch that only removes or releases
-	// entries need not survive a power failure.
+	// entries need not survive a power failure, unless it removes the last entry of an OrderKey.
+	// That batch and all earlier ones must survive, because the key's new messages then bypass the
+	// store. An entry that came back would run after them.
 	WriteLocal(ctx context.Context, b Batch) error
 	// ClaimLocal returns due entries, earliest first, followed by held entries (see
 	// [Claim].Followers). An entry is not returned again until it is rescheduled or

@@ -19,7 +19,8 @@ type write struct {
 	entry  localretry.Entry
 	letter *localretry.DeadLetter
 	// A write blocks the ordering key w.blocks as soon as it is queued, and frees the key w.frees only once it
-	// is committed. A key therefore never looks free while the journal still has one of its entries.
+	// is committed. A key therefore never looks free while the journal still has one of its entries,
+	// or while a power failure could bring one back.
 	blocks, frees string
 	done          func(error) // receives the result; nil unless a delivery waits for it
 	canWait       bool        // the write may wait for batch.Linger, to share a commit

@@ -40,6 +40,7 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 		for i := range b.DeadLetters {
 			j.db.insertLetter(j.name, localretry.DeadLetter{Letter: b.DeadLetters[i]})
 		}
+		j.db.sync()
 		return nil
 	})
 	if err != nil {
@@ -119,6 +120,7 @@ func (j *Journal) Store(ctx context.Context, c host.Copy, delay time.Duration) (
 	taken, err := j.claimEntries(ctx, func(int64) []*entry {
 		e := j.db.insertCopy(j.name, &host.JournalEntry{Copy: c, Due: time.Now().Add(delay)})
 		e.lease = e.due
+		j.db.sync()
 		return []*entry{e}
 	})
 	if err != nil {

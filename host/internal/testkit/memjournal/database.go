@@ -8,6 +8,7 @@
 //	h := host.New(host.WithJournal(j))
 //
 // A [Link] lies between each replica and the database, so that a test can delay or fail calls.
+// [Database.CutPower] undoes the writes that a SQLite journal would not have synced.
 //
 // # Caveats
 //
@@ -54,6 +55,8 @@ type Database struct {
 
 	sources        *sources.Record
 	encodedSources []byte
+
+	disk disk
 }
 
 // Change is something that has happened to a stored message.

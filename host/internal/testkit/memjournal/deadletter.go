@@ -45,6 +45,9 @@ func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, erro
 	return query(ctx, j, CallOther, func() int {
 		before := len(j.db.letters)
 		j.db.letters = slices.DeleteFunc(j.db.letters, func(l localretry.DeadLetter) bool { return l.Time.Before(t) })
+		if len(j.db.letters) < before { // SQLite does not sync a transaction that changes nothing
+			j.db.sync()
+		}
 		return before - len(j.db.letters)
 	})
 }

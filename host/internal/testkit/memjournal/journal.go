@@ -96,6 +96,7 @@ func (j *Journal) Alone() durable.Single {
 	for _, e := range d.entries {
 		e.release()
 	}
+	d.sync()
 	if len(d.replicas) == 0 {
 		d.register(j)
 	}

@@ -40,6 +40,9 @@ func addsToKey(b *localretry.Batch) bool {
 
 func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 	d := j.db
+	if needed, _ := stored.NeedsSync(b, d.includesLast); needed { // includesLast never fails
+		defer d.sync()
+	}
 	for i := range b.DeadLetters {
 		l := &b.DeadLetters[i]
 		if l.Replaces == "" {

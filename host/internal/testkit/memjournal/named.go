@@ -28,7 +28,11 @@ func (s namedStore) Write(ctx context.Context, changes []schedule.Change) ([]boo
 			return nil
 		}
 		for _, c := range changes {
-			found = append(found, d.changeNamed(cloneChange(c)))
+			cancelled := d.changeNamed(cloneChange(c))
+			if cancelled || c.Message != nil {
+				d.sync()
+			}
+			found = append(found, cancelled)
 		}
 		return found
 	})
@@ -63,6 +67,9 @@ func (s namedStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.Jour
 			e.lease = c.Now.Add(c.Lease)
 			added = append(added, e)
 			c.Bytes -= int64(m.Copy.Message.Size())
+		}
+		if len(added) > 0 {
+			d.sync()
 		}
 		return added
 	})
