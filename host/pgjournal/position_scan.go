@@ -93,7 +93,7 @@ func observe(b *pgx.Batch, o *observation, writers bool) {
 }
 
 // transact runs statements that read the outbox. A failure resets the position, because the server
-// may have crashed and lost the latest deletions, which do not wait for the disk.
+// may have crashed and lost the latest deletions. Those of earlier releases do not wait for the disk.
 func (s *outboxScanner) transact(ctx context.Context, queue func(b *pgx.Batch)) error {
 	err := s.db.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)

@@ -183,8 +183,15 @@ func (d *database) decodeOutgoing(message []byte, due *int64) stored.Outgoing {
 	return o
 }
 
+// localCommit makes a transaction wait for the primary's disk, but not for a standby.
+const localCommit = "SELECT set_config('synchronous_commit', 'local', true)"
+
 // SettleOutbox implements shared.Outbox. It locks this replica's rows in the relays table, so that no other
-// replica takes over before the commit. It does not delete messages read before a restart or failover.
+// replica takes over before the commit.
+//
+// If a deletion is lost, the later messages must be published again too, or the older one would arrive last.
+// SettleOutbox therefore does not delete messages read before a restart or failover. It also waits for the disk,
+// because a server keeps its start time when it recovers from the crash of one of its processes.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	var (
 		endpoints  [][]byte
@@ -203,7 +210,7 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []stored.Outgoing) e
 	d, owner := s.j.db, s.View().Lease.Owner
 	settle := func(b *pgx.Batch) {
 		b.Queue(preferIndexes)
-		b.Queue(asyncCommit) // if this commit is lost, the messages are only published again
+		b.Queue(localCommit)
 		d.insertCopies(b, copyRows(copies))
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
