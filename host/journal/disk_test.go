@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"testing"
 	"unsafe"
@@ -64,7 +65,7 @@ func newDisk(t *testing.T) *disk {
 	vfs.FxOpen = cast[uintptr](d.onOpen)
 	t.Cleanup(func() {
 		vfs.FxOpen = open
-		d.onOpen = nil
+		runtime.KeepAlive(d)
 	})
 	return d
 }
