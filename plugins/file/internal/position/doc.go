@@ -12,5 +12,6 @@
 // A position file has two slots, each with a snapshot followed by a log of changes. A
 // save appends to the newer slot. When that slot is full, a new snapshot goes to the
 // other one. A partial or lost write therefore leaves an earlier valid state, which can
-// cause duplicates but never skips a record. The layout is described in encode.go.
+// cause duplicates but never skips a record. Only a group's first position and its seeks
+// are synced. The layout is described in encode.go.
 package position

@@ -18,6 +18,7 @@ var errFull = errors.New("no space left on device")
 // fakeDisk is an in-memory disk whose writes can fail.
 type fakeDisk struct {
 	bytes  []byte
+	synced []byte // what a power failure would leave
 	last   write
 	writes int
 	fail   int  // number of upcoming writes that fail
@@ -61,6 +62,11 @@ func (m *fakeDisk) WriteAt(p []byte, at int64) (int, error) {
 
 func (m *fakeDisk) Truncate(n int64) error {
 	m.bytes = m.bytes[:min(int(n), len(m.bytes))]
+	return nil
+}
+
+func (m *fakeDisk) Sync() error {
+	m.synced = slices.Clone(m.bytes)
 	return nil
 }
 

@@ -23,6 +23,7 @@ type positionFile interface {
 	io.WriterAt
 	io.Closer
 	Truncate(size int64) error
+	Sync() error
 }
 
 // store writes to a position file. The file has two areas, called slots, that each hold
@@ -199,6 +200,13 @@ func (s *store) switchSlot(b []byte) (sum uint32, err error) {
 	s.activeSlot, s.counter, s.end = to, s.counter+1, len(b)
 	s.limit = slotCapacity(len(b))
 	return sum, nil
+}
+
+func (s *store) sync() error {
+	if err := s.disk.Sync(); err != nil {
+		return ioError("sync", s.path, err)
+	}
+	return nil
 }
 
 func (s *store) write(b []byte, slot, at int) error {

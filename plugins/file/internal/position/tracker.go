@@ -31,6 +31,7 @@ type Tracker struct {
 	releasedCount int // number of entries in t.list that were released without a verdict
 
 	needSnapshot      bool     // the next write must store the whole state, not just the changes
+	needSync          bool     // the next write must survive a power failure; see Reset
 	dirty             bool     // there are unsaved changes
 	readPositionMoved bool     // stored.next changed without a delivery
 	redeliveredIDs    []uint32 // IDs of redelivered records that are not yet encoded in t.pending
@@ -157,7 +158,8 @@ func (t *Tracker) Full() bool {
 }
 
 // Reset moves the position to the given location and forgets all unsettled deliveries,
-// so their verdicts become stale. It saves immediately. If the save fails, the reset
+// so their verdicts become stale. It saves and syncs immediately, because a group that
+// lost its first position or a seek could skip records. If the save fails, the reset
 // still applies and is saved with the next change.
 func (t *Tracker) Reset(at Place) error {
 	t.mu.Lock()
@@ -167,7 +169,7 @@ func (t *Tracker) Reset(at Place) error {
 	}
 	t.list, t.queue, t.releasedCount, t.overflowed, t.isNew = entryList{}, queue{}, 0, false, false
 	t.stored = state{next: at}
-	t.needSnapshot, t.dirty = true, true
+	t.needSnapshot, t.needSync, t.dirty = true, true, true
 	return t.flush()
 }
 

@@ -3,9 +3,13 @@
 package position
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
+
+	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
 // pathCheckInterval is the minimum time between checks that the position file is still
@@ -25,6 +29,21 @@ type file struct {
 	*os.File
 	reopen    func() (*os.File, error) // opens and locks whichever file is currently at the path
 	lastCheck time.Time
+}
+
+// Sync also syncs the directory entries that openFile may have created. It skips a
+// directory that this process may not read.
+func (f *file) Sync() error {
+	if err := f.File.Sync(); err != nil {
+		return err
+	}
+	groupDir := filepath.Dir(f.Name())
+	for _, path := range []string{f.Name(), groupDir, filepath.Dir(groupDir)} {
+		if err := segment.SyncDir(path); err != nil && !errors.Is(err, os.ErrPermission) {
+			return err
+		}
+	}
+	return nil
 }
 
 // isRemovedOrReplaced reports whether the file was removed or replaced. It checks at most once per
@@ -65,6 +84,6 @@ func (t *Tracker) recreateIfRemoved() (bool, error) {
 		return fail(err)
 	}
 	old.Close() //nolint:errcheck // the file is no longer at its path
-	t.store, t.needSnapshot = s, true
+	t.store, t.needSnapshot, t.needSync = s, true, true
 	return true, nil
 }

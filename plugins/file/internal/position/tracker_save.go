@@ -27,6 +27,10 @@ func (t *Tracker) flush() error {
 	} else {
 		t.lastChecksum, err = t.store.switchSlot(t.encodeSnapshot())
 	}
+	if err == nil && t.needSync {
+		err = t.store.sync()
+		t.needSync = err != nil
+	}
 	t.pending, t.readPositionMoved = t.pending[:0], false
 	t.needSnapshot, t.dirty = err != nil, err != nil
 	if err == nil && recreated {

@@ -278,3 +278,21 @@ func TestWritesThatFail(t *testing.T) {
 		t.Errorf("unsettled (-want +got):\n%s", diff)
 	}
 }
+
+func TestFirstPositionAndSeeksSurviveAPowerFailure(t *testing.T) {
+	disk, s := &fakeDisk{}, stream(10)
+	tr := mustOpen(t, disk)
+	for _, start := range []int{5, 2} {
+		if err := tr.Reset(s[start].Place); err != nil {
+			t.Fatal(err)
+		}
+		tr.Deliver(nil, s[start:start+1], s[start+1].Place)
+		if err := tr.Save(); err != nil {
+			t.Fatal(err)
+		}
+		restarted := mustOpen(t, &fakeDisk{bytes: disk.synced})
+		if got, want := restarted.Next(), s[start].Place; restarted.IsNew() || got != want {
+			t.Errorf("got the position %v after a power failure, want %v", got, want)
+		}
+	}
+}

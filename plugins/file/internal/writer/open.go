@@ -81,7 +81,7 @@ func (w *Writer) open(ctx context.Context) error {
 	}
 	w.fd = int(w.file.Fd())
 	if w.opts.Sync != SyncNone { // a synced record survives a power failure only if the file's directory entry is also synced
-		if err := syncDir(w.path); err != nil {
+		if err := segment.SyncDir(w.path); err != nil {
 			return &SyncError{Path: w.path, Err: err}
 		}
 	}

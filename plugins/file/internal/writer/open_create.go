@@ -44,7 +44,7 @@ func (w *Writer) createActiveFile(h format.Header) error {
 		err = errors.Join(err, os.Remove(next))
 	}
 	if err == nil && w.opts.Sync != SyncNone {
-		err = syncDir(w.path)
+		err = segment.SyncDir(w.path)
 	}
 	if err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
@@ -86,19 +86,6 @@ func writeNewFile(path string, b []byte, mode fs.FileMode, sync bool) error {
 		return errors.Join(err, os.Remove(path))
 	}
 	return nil
-}
-
-// syncDir syncs the directory that contains path.
-func syncDir(path string) error {
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	if errors.Is(err, unix.EINVAL) { // some file systems cannot sync a directory
-		err = nil
-	}
-	return errors.Join(err, d.Close())
 }
 
 // recoverInterrupted completes or undoes a file creation or rotation that a crash

@@ -60,7 +60,7 @@ func (w *Writer) rotate(now time.Time) error {
 	w.switchFile(file, ix, n)
 	w.prune()
 	if w.opts.Sync != SyncNone {
-		if err := syncDir(w.path); err != nil {
+		if err := segment.SyncDir(w.path); err != nil {
 			return w.stopIfFatal(&SyncError{Path: w.path, Err: err})
 		}
 	}
