@@ -5,6 +5,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Promises are the guarantees of a configuration, which a test derives from Host.Explain.
@@ -20,9 +21,26 @@ type Promises struct {
 	// A run that gives up or drops its message counts as a finish, and a failed attempt does not.
 	KeyOrder bool
 
-	// FirstRunOrder promises that a message's first run ends before a newer one of its key starts.
+	// MayReorder reports whether a fault exempts a message from KeyOrder, or from the outbox's order. Nil means no.
+	MayReorder func(message string) bool
+
+	// FirstRunOrder promises that a message starts before the newer ones of its key. Its first run also
+	// ends before they start, unless they share a batch or the message may be duplicated.
 	// Unlike KeyOrder, it lets newer messages overtake a retry.
 	FirstRunOrder bool
+
+	// OrderGroup, if set, replaces the key in FirstRunOrder, for example with a partition. Versions must
+	// then rise across the group. A message with an empty group is not ordered.
+	OrderGroup func(message string) string
+
+	// MayStartLate reports whether a fault exempts a message from FirstRunOrder. Nil means no.
+	MayStartLate func(message string) bool
+
+	// Workers, unless it is 0, is the most handler calls that a process makes at a time.
+	Workers int
+
+	// ByKey promises that a process makes one handler call at a time for each key.
+	ByKey bool
 
 	// Inbox promises that each message's transaction commits at most once. The checks then use Effect
 	// events, since a successful run may be rolled back, and KeyOrder has no exceptions.
@@ -39,12 +57,27 @@ type Promises struct {
 	// OutboxEndsOnNewest promises that if an outbox message is sent again, so are the later messages
 	// of its key. The last message of a key at the destination is then always the newest.
 	OutboxEndsOnNewest bool
+
+	// The remaining fields apply only to [CheckCosts].
+
+	// MaxRepeats returns how often the faults may make a message run again, apart from the retries
+	// of its own failures. If it is nil, only the total of all messages is limited.
+	MaxRepeats func(message string) int
+
+	// RetriesProbe allows a due retry to be a probe again while other messages wait. One message may
+	// then be about log2(n) of a circuit's n probes.
+	RetriesProbe bool
+
+	// CouldProbe reports whether a process could have had a message for its probe at the given time.
+	// Another replica may have had it instead. Nil means yes.
+	CouldProbe func(process, message string, at time.Duration) bool
 }
 
 // message holds one message's events, as positions (indexes) in the history.
 type message struct {
 	name   string
 	events []int
+	runs   []*run
 
 	published, committed *Event
 	taken                bool // the host has acked the message, or stored it in the journal
@@ -65,14 +98,39 @@ type checker struct {
 	Promises
 	events     []Event
 	messages   []*message // in order of appearance
+	runs       []*run     // in the order in which they started
 	violations []Violation
+}
+
+// newChecker groups the events by message.
+func newChecker(events []Event, p Promises) *checker {
+	c := &checker{Promises: p, events: events}
+	byName := map[string]*message{}
+	for i, e := range events {
+		if e.Message == "" {
+			continue
+		}
+		m := byName[e.Message]
+		if m == nil {
+			m = &message{name: e.Message}
+			byName[e.Message] = m
+			c.messages = append(c.messages, m)
+		}
+		m.events = append(m.events, i)
+	}
+	frozen := c.findRuns(byName)
+	for _, m := range c.messages {
+		for _, i := range m.events {
+			c.add(m, i, frozen[i])
+		}
+	}
+	return c
 }
 
 // Check returns the violations in a complete history. Equal histories give equal results.
 // The violations refer to events, so the caller must not change those afterwards.
 func Check(events []Event, p Promises) []Violation {
-	c := &checker{Promises: p, events: events}
-	c.index()
+	c := newChecker(events, p)
 	for _, m := range c.messages {
 		if m.remains {
 			c.report(Stranded, m, "is still waiting after the faults have ended")
@@ -85,6 +143,7 @@ func Check(events []Event, p Promises) []Violation {
 		}
 	}
 	c.checkOutboxOrder()
+	c.checkConcurrency()
 	if p.FirstRunOrder {
 		c.checkFirstRunOrder()
 	}
@@ -95,26 +154,7 @@ func Check(events []Event, p Promises) []Violation {
 	return c.violations
 }
 
-// index groups the events by message.
-func (c *checker) index() {
-	byName := map[string]*message{}
-	excused := frozenRuns(c.events)
-	for i, e := range c.events {
-		if e.Message == "" {
-			continue
-		}
-		m := byName[e.Message]
-		if m == nil {
-			m = &message{name: e.Message}
-			byName[e.Message] = m
-			c.messages = append(c.messages, m)
-		}
-		c.add(m, i, excused[i])
-	}
-}
-
-func (c *checker) add(m *message, i int, excused bool) {
-	m.events = append(m.events, i)
+func (c *checker) add(m *message, i int, frozen bool) {
 	e := &c.events[i]
 	switch e.Kind {
 	case Published:
@@ -128,7 +168,7 @@ func (c *checker) add(m *message, i int, excused bool) {
 			return
 		}
 		m.finishes = append(m.finishes, i)
-		if !excused && !c.Inbox {
+		if !frozen && !c.Inbox {
 			m.writes = append(m.writes, i)
 		}
 		m.dropped = m.dropped || e.Outcome == Dropped
@@ -186,6 +226,14 @@ func (c *checker) checkForward(m *message) {
 	if due && len(m.forwards) == 0 && !m.remains && !allows(c.MayLose, m) {
 		c.report(Lost, m, "was handled but not forwarded")
 	}
+}
+
+// key returns m's key, or "" if it has none.
+func (m *message) key() string {
+	if m.published == nil {
+		return ""
+	}
+	return m.published.Key
 }
 
 // abandoned reports whether m's handler ever gave up, or m was dropped or dead-lettered.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // parse builds a history from a string such as "pub:a1 start:a1@p ok:a1@p". Each word is one event, written
@@ -21,6 +22,8 @@ func parse(t *testing.T, text string) (events []Event) {
 		"giveup": {Kind: Finished, Outcome: GaveUp}, "drop": {Kind: Finished, Outcome: Dropped},
 		"ack": {Kind: Acked}, "store": {Kind: Stored}, "effect": {Kind: Effect}, "dead": {Kind: DeadLettered}, "remain": {Kind: Remaining},
 		"exhaust": {Kind: Exhausted}, "probe": {Kind: Probed}, "heal": {Kind: Healed},
+		"batch": {Kind: Started, Batch: 1}, "batchok": {Kind: Finished, Batch: 1}, "cancel": {Kind: Finished, Outcome: Failed, Interrupted: true},
+		"join": {Kind: Joined}, "open": {Kind: Opened, Pause: 4 * time.Second}, "close": {Kind: Closed}, "lastprobe": {Kind: Probed, LastAttempt: true},
 		"commit": {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
 		"forward": {Kind: Forwarded}, "kill": {Kind: Killed}, "freeze": {Kind: Frozen}, "thaw": {Kind: Thawed}, "note": {Kind: Note, Text: "rebalance"},
 	}
@@ -54,15 +57,22 @@ func summarize(violations []Violation) string {
 
 func always(string) bool { return true }
 
+func isA1(message string) bool { return message == "a1" }
+
 func TestCheck(t *testing.T) {
 	var (
 		once        = Promises{}
 		atLeastOnce = Promises{MayDuplicate: always}
-		losesA1     = Promises{MayLose: func(m string) bool { return m == "a1" }, KeyOrder: true}
+		losesA1     = Promises{MayLose: isA1, KeyOrder: true}
 		ordered     = Promises{MayDuplicate: always, KeyOrder: true}
 		firstRuns   = Promises{FirstRunOrder: true}
+		mayRerun    = Promises{FirstRunOrder: true, MayDuplicate: always}
+		lateA1      = Promises{FirstRunOrder: true, MayStartLate: isA1}
+		oneGroup    = Promises{FirstRunOrder: true, OrderGroup: func(string) string { return "all" }}
+		reordersA1  = Promises{KeyOrder: true, MayReorder: isA1}
+		twoWorkers  = Promises{Workers: 2, ByKey: true, MayDuplicate: always}
 		inbox       = Promises{MayDuplicate: always, KeyOrder: true, Inbox: true}
-		healthyA1   = Promises{MayDuplicate: always, Healthy: func(m string) bool { return m == "a1" }}
+		healthyA1   = Promises{MayDuplicate: always, Healthy: isA1}
 		forwards    = Promises{MayDuplicate: always, KeyOrder: true, Forwards: true}
 	)
 	const two, three = "pub:a1 pub:a2 ", "pub:a1 pub:a2 pub:a3 "
@@ -139,6 +149,19 @@ func TestCheck(t *testing.T) {
 		{"first runs swapped", firstRuns, three + "a3 a1 a2", "overtaken a2, overtaken a1"},
 		{"a failed first run is early", firstRuns, two + "start:a2 fail:a2 a1 a2", "overtaken a1"},
 		{"first runs overlap", firstRuns, two + "start:a1 start:a2 ok:a1 ok:a2", "overtaken a1"},
+		{"first runs share a batch", firstRuns, two + "batch:a1 batch:a2 batchok:a1 batchok:a2", ""},
+		{"a batch is out of order", firstRuns, two + "batch:a2 batch:a1 batchok:a1 batchok:a2", "overtaken a1"},
+		{"a first run outlasts a takeover", mayRerun, two + "start:a1@A a1@B a2@B ok:a1@A", ""},
+		{"a takeover starts out of order", mayRerun, two + "a2@B a1@B", "overtaken a1"},
+		{"one message may start late", lateA1, three + "a3 a1 a2", "overtaken a2"},
+		{"a group orders several keys", oneGroup, "pub:a1 pub:b2 b2 a1", "overtaken a1"},
+		{"one message may be reordered", reordersA1, three + "a3 a1 a2", "overtaken a2"},
+
+		{"too many calls", twoWorkers, "pub:a1 pub:b1 pub:c1 start:a1 start:b1 c1 ok:a1 ok:b1", "overlapped c1"},
+		{"a batch takes one worker", twoWorkers, two + "pub:b1 batch:a1 batch:a2 b1 batchok:a1 batchok:a2", ""},
+		{"a key runs twice at once", twoWorkers, two + "start:a1 a2 ok:a1", "overlapped a2"},
+		{"a key runs in two processes", twoWorkers, two + "start:a1@A a2@B ok:a1@A", ""},
+		{"a kill frees the key", twoWorkers, two + "start:a1@A kill:@A a1@A a2@A", ""},
 
 		{"forwards repeat", forwards, two + "a1 a2 forward:a1 forward:a2 forward:a1", ""},
 		{"forward missing", forwards, two + "a1 a2 forward:a2", "lost a1"},

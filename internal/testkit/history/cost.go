@@ -4,7 +4,6 @@ package history
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -18,28 +17,22 @@ type Costs struct {
 }
 
 // CheckCosts returns the costs of a complete history, with a violation for each that is over its
-// limit. It also checks that a circuit breaker does not probe with one message twice while another
-// could run. With p.KeyOrder, only the oldest unfinished message of each key can run.
+// limit. It also checks that a circuit breaker does not probe with one message twice, or use up a retry's
+// last attempt, while another could run. With p.KeyOrder, only the oldest unfinished message of each key can run.
 //
 // Unlike [Check], it needs each Published event to be recorded at the time of the publish.
 func CheckCosts(events []Event, p Promises, limits Costs) (Costs, []Violation) {
-	c := &checker{Promises: p, events: events}
-	c.index()
+	c := newChecker(events, p)
 	costs := Costs{Repeats: c.checkRepeats(limits.Repeats), Recovery: c.checkRecovery(limits.Recovery)}
 	c.checkProbes()
 	return costs, c.violations
 }
 
-// again returns the positions of m's events of the given kind, except the first.
-func (c *checker) again(m *message, kind Kind) []int {
-	first := c.first(m, kind)
-	return slices.DeleteFunc(slices.Clone(m.events), func(i int) bool { return i == first || c.events[i].Kind != kind })
-}
-
 func (c *checker) checkRepeats(limit int) (repeats int) {
 	var excess *message
 	for _, m := range c.messages {
-		repeats += len(c.again(m, Started))
+		c.checkRepeatsOf(m)
+		repeats += max(len(m.runs)-1, 0)
 		if repeats > limit && excess == nil {
 			excess = m
 		}
@@ -48,6 +41,22 @@ func (c *checker) checkRepeats(limit int) (repeats int) {
 		c.report(Repeated, excess, fmt.Sprintf("ran again, as one of %d repeats; the limit is %d", repeats, limit))
 	}
 	return repeats
+}
+
+// checkRepeatsOf checks that m ran no more often than its own failures and the faults explain.
+func (c *checker) checkRepeatsOf(m *message) {
+	repeats := len(m.runs) - 1
+	for _, i := range m.events {
+		if e := c.events[i]; e.Kind == Finished && e.Outcome != Succeeded && !e.Interrupted {
+			repeats--
+		}
+	}
+	if c.MaxRepeats == nil || repeats <= 0 {
+		return
+	}
+	if limit := c.MaxRepeats(m.name); repeats > limit {
+		c.report(Repeated, m, fmt.Sprintf("ran again %d times without having failed, and the faults excuse %d", repeats, limit))
+	}
 }
 
 func (c *checker) checkRecovery(limit time.Duration) (recovery time.Duration) {
@@ -70,32 +79,4 @@ func (c *checker) checkRecovery(limit time.Duration) (recovery time.Duration) {
 		c.report(Late, last, fmt.Sprintf("finished %v after the fault had ended; the limit is %v", recovery, limit))
 	}
 	return recovery
-}
-
-func (c *checker) checkProbes() {
-	for _, m := range c.messages {
-		for _, i := range c.again(m, Probed) {
-			if other := c.unprobed(i); other != nil {
-				c.report(ProbedAgain, m, "was a probe again, although "+other.name+" had not been one")
-				break
-			}
-		}
-	}
-}
-
-// unprobed returns a message that could run at the given position, and that the circuit breaker had not yet
-// used as a probe. It returns nil if there is none.
-func (c *checker) unprobed(position int) *message {
-	held := map[string]bool{} // keys that are blocked by an older unfinished message
-	for _, m := range c.messages {
-		finished := len(m.finishes) > 0 && m.firstFinish() < position
-		if finished || c.first(m, Published) > position || held[m.published.Key] {
-			continue
-		}
-		if c.first(m, Probed) > position {
-			return m
-		}
-		held[m.published.Key] = c.KeyOrder && m.published.Key != ""
-	}
-	return nil
 }

@@ -3,9 +3,20 @@
 package history
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
+
+// parseTimed is like parse, and puts the events one second apart.
+func parseTimed(t *testing.T, text string) []Event {
+	t.Helper()
+	events := parse(t, text)
+	for i := range events {
+		events[i].At = time.Duration(i) * time.Second
+	}
+	return events
+}
 
 func TestCheckCosts(t *testing.T) {
 	limits := Costs{Repeats: 2, Recovery: 2 * time.Second}
@@ -35,13 +46,45 @@ func TestCheckCosts(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			events := parse(t, tt.history)
-			for i := range events {
-				events[i].At = time.Duration(i) * time.Second
-			}
-			costs, violations := CheckCosts(events, Promises{KeyOrder: tt.keyOrder}, limits)
+			costs, violations := CheckCosts(parseTimed(t, tt.history), Promises{KeyOrder: tt.keyOrder}, limits)
 			if got := summarize(violations); got != tt.want || costs != tt.wantCosts {
 				t.Errorf("got %q and %+v, want %q and %+v", got, costs, tt.want, tt.wantCosts)
+			}
+		})
+	}
+}
+
+func TestCheckCostsOfEachMessage(t *testing.T) {
+	var (
+		oneRepeat = Promises{MaxRepeats: func(string) int { return 1 }}
+		retries   = Promises{RetriesProbe: true}
+		onlyAtB   = Promises{CouldProbe: func(process, _ string, _ time.Duration) bool { return process == "B" }}
+	)
+	const two = "pub:a1 pub:a2 "
+	tests := []struct {
+		name     string
+		promises Promises
+		history  string
+		want     string
+	}{
+		{"retries are not repeats", oneRepeat, "pub:a1 start:a1 fail:a1 start:a1 fail:a1 a1 a1", ""},
+		{"too many repeats", oneRepeat, "pub:a1 a1 a1 a1", "repeated a1"},
+		{"a cancelled run is repeated", oneRepeat, "pub:a1 start:a1 cancel:a1 a1 a1", "repeated a1"},
+
+		{"a retry probes a few times", retries, two + strings.Repeat("probe:a1 ", 4), ""},
+		{"a retry takes every probe", retries, two + strings.Repeat("probe:a1 ", 5), "probed again a1"},
+		{"a probe uses a last attempt", retries, two + "lastprobe:a1", "probed last a1"},
+		{"every other message has run", retries, two + "start:a2 fail:a2 lastprobe:a1", ""},
+		{"the other message came during the pause", retries, "pub:a1 open: pub:a2 lastprobe:a1", ""},
+		{"each replica has its own probes", Promises{}, two + "probe:a1@A probe:a1@B", ""},
+		{"each outage has its own probes", Promises{}, two + "probe:a1 close: probe:a1", ""},
+		{"only one replica could have had the other message", onlyAtB, "pub:a1 pub:b1 pub:c1 lastprobe:a1@A lastprobe:b1@B", "probed last b1"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			_, violations := CheckCosts(parseTimed(t, tt.history), tt.promises, Costs{Repeats: 10})
+			if got := summarize(violations); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
 	}

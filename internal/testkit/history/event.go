@@ -5,6 +5,12 @@
 // A test records events in the order in which they happen. Once its faults have ended and the
 // service is idle, it passes them to [Check]. One history covers one subscription, on any number
 // of processes, and any number of outbox destinations.
+//
+// If the events have times, [CheckCosts] also limits repeats, probes and the recovery from a fault,
+// and [CheckWaits] finds messages that waited beside an idle worker.
+//
+// This package decides what the rules are. A test only says which rules its configuration
+// promises, and which messages its faults excuse.
 package history
 
 import (
@@ -25,6 +31,7 @@ const (
 	Started  Kind = "started"
 	Finished Kind = "finished"
 	// Probed means that a run of the message is the probe of an open circuit breaker. It is optional.
+	// Record it right after the run's Started event.
 	Probed Kind = "probed"
 	// Acked and Stored mean that the host acked the message, or committed it to the journal.
 	// From then on it must not be lost, even if its publish failed. They are optional.
@@ -55,12 +62,18 @@ const (
 
 // Faults and notes. If such an event has no Message, it appears in every excerpt that spans it.
 const (
+	// Joined means that a Process has started. Only [CheckWaits] needs it.
+	Joined Kind = "joined"
 	// Killed ends the handler runs of a Process. A new process may then use the same name.
 	Killed Kind = "killed"
 	// Frozen and Thawed enclose a time in which a Process is suspended. Record Thawed before the
 	// process continues, so that the order check still applies to the handlers that it starts afterwards.
 	Frozen Kind = "frozen"
 	Thawed Kind = "thawed"
+	// Opened means that the circuit breaker of a Process starts a Pause, also after a failed probe.
+	// Closed means that a probe has succeeded. They are optional.
+	Opened Kind = "opened its circuit"
+	Closed Kind = "closed its circuit"
 	// Healed is the end of a fault. [CheckCosts] measures the recovery from the last one.
 	Healed Kind = "healed"
 	// Note is any other fault or remark, in Text. It does not affect the result.
@@ -95,9 +108,14 @@ type Event struct {
 	Key     string
 	Version int
 
-	ID   string        // the message-id header, for an Arrived event
+	Batch       int           // for Started and Finished: a number other than 0 that the runs of one handler call share
+	Interrupted bool          // for Finished: the host cancelled the run, so the failure is not the message's own
+	LastAttempt bool          // for Probed: the run uses a retry's last attempt, although the retry could have waited
+	Pause       time.Duration // for Opened: the time until the next probe
+	ID          string        // for Arrived: the message-id header
+
 	Text string        // a remark that is shown in failure reports, but not checked
-	At   time.Duration // the time since the test began; only CheckCosts needs it
+	At   time.Duration // the time since the test began; only CheckCosts and CheckWaits need it
 }
 
 // String returns the event as a line of an excerpt.
@@ -114,6 +132,7 @@ func (e Event) String() string {
 	add(e.Kind != Note, "%s", e.Kind)
 	add(e.Kind == Finished || e.Outcome != Succeeded, "(%v)", e.Outcome)
 	add(e.Key != "", "as version %d of key %s", e.Version, e.Key)
+	add(e.Pause != 0, "for %v", e.Pause)
 	add(e.ID != "", "with ID %s", e.ID)
 	add(e.Text != "", "%s", e.Text)
 	return strings.Join(words, " ")

@@ -66,7 +66,7 @@ func (l keySequence) finishesBetween(from, to int) (positions []int) {
 // checkOutboxOrder checks first arrivals and last arrivals separately, because a new relay may resend messages.
 func (c *checker) checkOutboxOrder() {
 	arrived := func(m *message) *Event {
-		if len(m.arrivals) == 0 {
+		if len(m.arrivals) == 0 || allows(c.MayReorder, m) {
 			return nil
 		}
 		return m.committed
@@ -85,11 +85,16 @@ func (c *checker) checkOutboxOrder() {
 	}
 }
 
+// hasPlace reports whether KeyOrder applies to m. A message whose publish was not confirmed may arrive at any time.
+func (c *checker) hasPlace(m *message) bool {
+	return m.published != nil && m.published.Outcome != Failed && !allows(c.MayReorder, m)
+}
+
 // checkForwardOrder checks only the first arrival of each forwarded message, because a redelivery forwards it
 // again. It skips a message whose handler gave up, since a redelivery of it can succeed after newer messages.
 func (c *checker) checkForwardOrder() {
 	forwarded := func(m *message) *Event {
-		if len(m.forwards) == 0 || m.abandoned() || m.published == nil || m.published.Outcome == Failed {
+		if len(m.forwards) == 0 || m.abandoned() || !c.hasPlace(m) {
 			return nil
 		}
 		return m.published
@@ -103,18 +108,52 @@ func (c *checker) checkForwardOrder() {
 }
 
 func (c *checker) checkFirstRunOrder() {
-	start := func(m *message) int { return c.first(m, Started) }
-	end := func(m *message) int { return c.first(m, Finished) }
 	ran := func(m *message) *Event {
-		if end(m) == len(c.events) || m.published == nil || m.published.Outcome == Failed {
+		if len(m.runs) == 0 || m.published == nil || m.published.Outcome == Failed {
 			return nil
+		}
+		if c.OrderGroup != nil {
+			return &Event{Key: c.OrderGroup(m.name), Version: m.published.Version}
 		}
 		return m.published
 	}
+	start := func(m *message) int { return m.runs[0].start }
+	// A newer message may start once this position has passed.
+	release := func(m *message) int {
+		switch first := m.runs[0]; {
+		case allows(c.MayStartLate, m):
+			return -1
+		case first.batch != 0, allows(c.MayDuplicate, m):
+			return first.start
+		default:
+			return first.end
+		}
+	}
 	for _, l := range c.sequences(ran) {
-		l.inversions(end, start, func(old, newer versioned) {
+		l.inversions(release, start, func(old, newer versioned) {
 			c.report(Overtaken, old.message, "had not finished its first run when the newer "+newer.name+" started", newer.events...)
 		})
+	}
+}
+
+// checkConcurrency checks each run against the other handler calls in progress in its process.
+func (c *checker) checkConcurrency() {
+	if c.Workers == 0 && !c.ByKey {
+		return
+	}
+	var active []*run
+	for _, r := range c.runs {
+		active = slices.DeleteFunc(active, func(other *run) bool { return other.end < r.start })
+		others := slices.DeleteFunc(slices.Clone(active), func(other *run) bool { return other.process != r.process || other.call() == r.call() })
+		if c.Workers > 0 && countCalls(others) >= c.Workers {
+			c.report(Overlapped, r.message, "started while all workers of "+r.process+" were busy")
+		}
+		for _, other := range others {
+			if c.ByKey && r.key() != "" && other.key() == r.key() {
+				c.report(Overlapped, r.message, "started while "+other.name+" of the same key was running", other.events...)
+			}
+		}
+		active = append(active, r)
 	}
 }
 
@@ -131,7 +170,7 @@ func (c *checker) first(m *message, kind Kind) int {
 // checkKeyOrder skips messages that never finished, because a lost message does not block its key.
 func (c *checker) checkKeyOrder() {
 	finished := func(m *message) *Event {
-		if len(m.finishes) == 0 || m.published == nil || m.published.Outcome == Failed {
+		if len(m.finishes) == 0 || !c.hasPlace(m) {
 			return nil
 		}
 		return m.published
@@ -196,37 +235,4 @@ func (c *checker) lastRun(m *message) int {
 		last = max(last, m.exhausted[len(m.exhausted)-1])
 	}
 	return last
-}
-
-// frozenRuns returns the positions of the Finished events whose runs were in progress while their
-// process was frozen.
-func frozenRuns(events []Event) map[int]bool {
-	type process struct {
-		runs     map[string][]int // the start positions of each message's runs in progress
-		frozen   bool
-		thawedAt int
-	}
-	processes, excused := map[string]*process{}, map[int]bool{}
-	for i, e := range events {
-		p := processes[e.Process]
-		if p == nil || e.Kind == Killed {
-			p = &process{runs: map[string][]int{}}
-			processes[e.Process] = p
-		}
-		starts := p.runs[e.Message]
-		switch {
-		case e.Kind == Frozen:
-			p.frozen = true
-		case e.Kind == Thawed && p.frozen:
-			p.frozen, p.thawedAt = false, i
-		case e.Kind == Started:
-			p.runs[e.Message] = append(starts, i)
-		case e.Kind == Finished && len(starts) > 0:
-			p.runs[e.Message] = starts[1:]
-			if p.frozen || starts[0] < p.thawedAt {
-				excused[i] = true
-			}
-		}
-	}
-	return excused
 }

@@ -34,6 +34,8 @@ const (
 	Rewound Rule = "rewound"
 	// StaleKey is like Rewound, but the old message also ends up as the key's final value.
 	StaleKey Rule = "stale key"
+	// Overlapped is a message that started while its key, or every worker, was busy in the same process.
+	Overlapped Rule = "overlapped"
 )
 
 // The rules that CheckCosts applies.
@@ -42,9 +44,14 @@ const (
 	Repeated Rule = "repeated"
 	// ProbedAgain means that a circuit breaker probed with one message twice, although another was available.
 	ProbedAgain Rule = "probed again"
+	// ProbedLast means that a probe used a retry's last attempt, although another message had never run.
+	ProbedLast Rule = "probed last"
 	// Late means that the recovery took too long. The violation names the last message to finish.
 	Late Rule = "late"
 )
+
+// Waited is the rule that CheckWaits applies: a message waited beside an idle worker, and nothing explains that.
+const Waited Rule = "waited"
 
 // excerptLines is how many events an excerpt shows from each of its ends.
 const excerptLines = 25
