@@ -38,7 +38,8 @@ const (
 
 // config holds the settings that a user would choose. Its fields are printed after a failure.
 type config struct {
-	Defaults bool // use the default durations of package service and of the real brokers
+	Defaults bool      // use the default durations of package service and of the real brokers
+	Partial  faultKind // in a run with a partial fault, its kind
 
 	Source     string // a key of sourceKinds
 	Identities bool   // the source identifies redeliveries

@@ -9,7 +9,7 @@
 //  2. A plan: when messages are published, and when faults begin and end.
 //  3. The length and result of each handler run, and the latency of each call.
 //
-// After the last fault, the hosts must finish all messages. The run's history is then checked
+// After the last fault, the hosts must finish all messages. Package history then checks the run
 // against what Host.Explain promises for the configuration.
 //
 // # Excuses
@@ -18,10 +18,20 @@
 // those, and the run's other messages are still checked. The test prints the share of seeds and
 // messages to which each check has applied.
 //
-// # Costs
+// # Costs and waits
 //
-// Excuses have limits. The test counts the handler runs that a fault repeats, and the probes of an open
-// circuit. Whenever all handlers idle while a message waits, a fault or a delay must explain it.
+// Excuses have limits. Package history counts the handler runs that a fault repeats, and the probes of an open
+// circuit. It also finds each message that waits beside an idle worker, on any replica. A fault, a retry delay
+// or a documented rule must explain that wait. The file wait_test.go lists these explanations.
+//
+// # Partial faults
+//
+// Some seeds make another run, in which only one replica's dependency fails, or only the handlers of a few huge
+// messages hang under a small memory budget. The other replicas and workers must continue.
+//
+// # Power cuts
+//
+// Most kills of a host with its own journal also undo the writes that SQLite would not have synced.
 //
 // # Endless faults
 //

@@ -55,6 +55,8 @@ func (w *world) beginFault(f fault) (end func()) {
 type life struct {
 	published time.Duration
 	began     time.Duration // its first handler run, or its publish time if it never ran or a host processed it earlier
+	started   time.Duration // its first handler run; forever if there is none
+	stored    time.Duration // when it first entered the journal; forever if it never did
 	safe      time.Duration // the earliest time at which a host may ack it; forever if there is none
 	last      time.Duration // the time of its last event
 }
@@ -66,14 +68,16 @@ func (l *life) whole() span { return span{l.published, l.last} }
 type excuses struct {
 	w     *world
 	lives map[string]*life
+
+	revived map[string]bool // the messages that had an effect after their handler had given up
 }
 
 // newExcuses works out from the history which messages the faults affected. The caller holds w.mu while it
 // uses the result.
 func (w *world) newExcuses(events []history.Event) *excuses {
-	x := &excuses{w: w, lives: make(map[string]*life)}
+	x := &excuses{w: w, lives: make(map[string]*life), revived: revivedIn(events)}
 	for _, m := range w.messages {
-		x.lives[m.name()] = &life{published: m.at, began: forever, safe: forever, last: m.at}
+		x.lives[m.name()] = &life{published: m.at, began: forever, started: forever, stored: forever, safe: forever, last: m.at}
 	}
 	for _, e := range events {
 		l := x.lives[e.Message]
@@ -83,9 +87,12 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		l.last = max(l.last, e.At)
 		switch {
 		case e.Kind == history.Started:
-			l.began = min(l.began, e.At)
+			l.began, l.started = min(l.began, e.At), min(l.started, e.At)
 		case e.At < l.began: // a host handled the message without running it, perhaps right after it was published
 			l.began = l.published
+		}
+		if e.Kind == history.Stored {
+			l.stored = min(l.stored, e.At)
 		}
 		if w.makesSafe(e) {
 			l.safe = min(l.safe, e.At)
@@ -120,7 +127,7 @@ func (x *excuses) isDisrupted(during span) bool {
 // disrupts reports whether a fault breaks a process, a connection or the journal, rather than only delaying
 // or reassigning messages.
 func (f fault) disrupts() bool {
-	return f.queue == "" && !f.hidden && !slices.Contains([]faultKind{pause, rebalance, hang, dependency, moving}, f.kind)
+	return f.queue == "" && !f.hidden && !slices.Contains([]faultKind{pause, rebalance, hang, largeHang, dependency, moving}, f.kind)
 }
 
 func (f fault) breaksConnection() bool {

@@ -57,7 +57,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 		w.failures[r.name] = f
 	}
 	f.count++
-	w.delayedUntil = max(w.delayedUntil, w.now()+w.longestDelay(int(m.Attempt())))
+	w.noteDelay(r.name, w.longestDelay(int(m.Attempt())))
 	if r.snooze {
 		f.snoozed = true
 		w.quietUntil = max(w.quietUntil, w.now()+longestBackoff)
@@ -93,7 +93,7 @@ func (w *world) noteBatchFailure(name string, attempt int) {
 	if runs := w.attempts[name]; len(runs) > 0 {
 		delay = max(delay, runs[len(runs)-1].delay)
 	}
-	w.delayedUntil = max(w.delayedUntil, w.now()+delay)
+	w.noteDelay(name, delay)
 }
 
 // limitsSnoozes reports whether a message's snooze may count as a failure.

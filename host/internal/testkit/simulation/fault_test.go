@@ -43,7 +43,7 @@ func (w *world) inject(f fault) {
 		for _, s := range w.sites {
 			s.broker.Void(inputQueue, true, nil)
 		}
-	case f.kind == dependency:
+	case f.kind == dependency, f.kind == largeHang:
 		time.Sleep(f.length) // handlers look up active faults in w.injected
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
@@ -127,6 +127,7 @@ func (p *process) inject(f fault) {
 	case kill:
 		p.setDowntime(f.length)
 		p.kill("")
+		p.mayCutPower()
 	case restart:
 		p.awaitThaw()
 		p.setDowntime(f.length)

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 const (
@@ -333,7 +334,7 @@ func (g *gateway) checkResult() {
 	switch {
 	case g.Replicas > 1: // replicas keep no order between them
 	case g.KeepOrder:
-		g.checkTopicOrder(firsts)
+		g.checkTopicOrder()
 	default:
 		g.checkStoredOrder(firsts)
 	}
@@ -354,20 +355,17 @@ func (g *gateway) checkEnding(r *reading) {
 	}
 }
 
-// checkTopicOrder checks that each topic's messages first arrive in order, and that the newest arrives last.
-func (g *gateway) checkTopicOrder(firsts []arrival) {
-	newest := make(map[string]int)
-	for _, a := range firsts {
-		if a.number < newest[a.topic] {
-			g.fail(checkKeyOrder, a.reading, "arrived after %s", g.readings[newest[a.topic]].name())
-		}
-		newest[a.topic] = max(newest[a.topic], a.number)
+// checkTopicOrder checks the arrivals under KeepOrder. Each topic must keep the same order as an outbox's destination.
+func (g *gateway) checkTopicOrder() {
+	var events []history.Event
+	for _, a := range g.arrivals {
+		events = append(events,
+			history.Event{Kind: history.Committed, Message: a.name(), Key: a.topic, Version: a.number},
+			history.Event{Kind: history.Arrived, Message: a.name(), ID: a.name()})
 	}
-	for _, a := range slices.Backward(g.arrivals) {
-		if a.number < newest[a.topic] {
-			g.fail(checkKeyOrder, a.reading, "is the last to arrive on its topic, but not the newest")
-		}
-		delete(newest, a.topic)
+	for _, v := range history.Check(events, history.Promises{OutboxEndsOnNewest: true}) {
+		i := slices.IndexFunc(g.readings, func(r *reading) bool { return r.name() == v.Message })
+		g.fail(checkKeyOrder, g.readings[i], "is out of order: %v", v)
 	}
 }
 

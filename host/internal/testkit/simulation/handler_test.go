@@ -33,6 +33,7 @@ type delivery = *host.Message[[]byte]
 // handlerRun is one run of the handler for one message.
 type handlerRun struct {
 	name   string
+	batch  int // for history.Event.Batch
 	began  time.Duration
 	length time.Duration
 	err    error
@@ -90,12 +91,13 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	if p.w.Timeout == 0 {
 		p.awaitThaw()
 	}
-	defer p.checkConcurrency(batch)()
+	call := p.beginCall()
+	defer p.w.locked(func() { p.calls-- })
 	p.trigger(handlerCall)
 	runs := make([]handlerRun, len(batch))
 	var length time.Duration
 	for i, m := range batch {
-		runs[i] = p.start(ctx, m)
+		runs[i] = p.start(ctx, m, call)
 		length = max(length, runs[i].length)
 	}
 	if p.w.Inbox {
@@ -137,6 +139,24 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	return errs
 }
 
+// beginCall counts a handler call, and returns its number for history.Event.Batch.
+func (p *process) beginCall() (batch int) {
+	w := p.w
+	var probing bool
+	w.locked(func() { probing = p.probeAt > 0 })
+	if probing {
+		w.noteUnfetched()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p.calls++
+	if w.Batch == 0 {
+		return 0
+	}
+	w.batches++
+	return w.batches
+}
+
 // failsAsAWhole reports whether an inbox batch returns an error for every message, as after a
 // failed bulk statement. Such a failure must not count as an attempt for any message.
 func (w *world) failsAsAWhole(runs []handlerRun) bool {
@@ -150,22 +170,21 @@ func (w *world) failsAsAWhole(runs []handlerRun) bool {
 }
 
 // start records the start of a handler run, and picks its duration and result at random.
-func (p *process) start(ctx context.Context, m delivery) handlerRun {
+func (p *process) start(ctx context.Context, m delivery, batch int) handlerRun {
 	w, r := p.w, handlerRun{name: nameIn(m.Value)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.life.Err() != nil {
 		return r
 	}
-	w.checkResumed(r.name)
 	p.handlers++
 	w.runs[r.name]++
-	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
+	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name, Batch: batch})
+	p.noteProbe(r.name, m.Last())
 	if !p.uncounted || !w.Inbox { // a replica that a move counted as dead may still finish an inbox transaction that it had begun
 		p.checkNotHalted("starts", r.name)
 	}
 	w.checkSharedRate(r.name)
-	p.checkProbe(r.name, m.Last())
 	if ctx.Err() == nil {
 		w.owners.checkStart(p, r.name)
 	}
@@ -177,16 +196,16 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	} else {
 		r = w.drawRun(r.name)
 	}
-	r.began = w.now()
+	r.began, r.batch = w.now(), batch
 	if r.hangs {
 		p.hanging++
 	}
 	for _, s := range w.injected {
 		switch {
 		case s.ended < forever:
-		case s.kind == hang && s.replica == p.replica:
+		case s.kind == hang && s.replica == p.replica, s.kind == largeHang && w.byName[r.name].padding == hugePayload:
 			r.length = max(r.length, s.from+s.length-w.now())
-		case s.kind == dependency:
+		case s.kind == dependency && (s.replica == p.replica || s.replica == everyReplica):
 			r.err = errHandler
 		}
 	}
@@ -240,15 +259,17 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		p.hanging--
 	}
 	w.activeUntil = max(w.activeUntil, w.now()+r.delay)
+	w.noteDelay(r.name, r.delay)
 	w.noteLostTransaction(r)
 	if interruption != nil {
 		r.err, r.snooze = interruption, false
 	}
-	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name}
+	e := history.Event{Kind: history.Finished, Process: p.name, Message: r.name, Batch: r.batch}
 	if r.err != nil {
 		e.Outcome, e.Text = history.Failed, r.err.Error()
 	}
-	if r.err != nil && (interruption == nil || errors.Is(interruption, context.DeadlineExceeded)) {
+	e.Interrupted = interruption != nil && !errors.Is(interruption, context.DeadlineExceeded)
+	if r.err != nil && !e.Interrupted {
 		e.Outcome = w.judgeFailure(m, r)
 	}
 	w.record(e)

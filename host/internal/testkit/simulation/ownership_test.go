@@ -18,6 +18,7 @@ const maxLatency = 5 * time.Millisecond
 // world.mu guards its fields.
 type ownership struct {
 	w         *world
+	tenures   []*tenure
 	handovers []*tenure // the ownership periods for which the broker has requested a handover
 	reruns    []start   // the handler calls for messages that had run before
 	cancelled []cancelledCall
@@ -44,7 +45,8 @@ type lateStart struct {
 // tenure is the time in which one process owns a partition.
 type tenure struct {
 	owner, partition string
-	highest          int           // the highest offset that the owner had started when it learned of the handover
+	highest          int // the highest offset that the owner had started when it learned of the handover
+	beganAt          time.Duration
 	revokedAt        time.Duration // when the broker requested a handover; zero until then
 	endedAt          time.Duration // when the ownership ended; forever until then
 	lateStarts       []lateStart   // the messages that the owner started despite the handover
@@ -81,7 +83,8 @@ func (o *ownership) change(s *site, c memory.GroupChange) {
 	o.w.record(history.Event{Kind: history.Note, Process: c.Member, Text: fmt.Sprintf("partition %s %s", c.Partition, c.Step)})
 	switch c.Step {
 	case memory.Assigned:
-		s.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, endedAt: forever}
+		s.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, beganAt: o.w.now(), endedAt: forever}
+		o.tenures = append(o.tenures, s.partitions[c.Partition])
 	case memory.Revoked:
 		s.partitions[c.Partition].revokedAt = o.w.now()
 		o.handovers = append(o.handovers, s.partitions[c.Partition])

@@ -63,6 +63,7 @@ const (
 	void       faultKind = "void of all deliveries"
 	pause      faultKind = "pause"
 	hang       faultKind = "handlers hang"
+	largeHang  faultKind = "the handlers of huge messages hang"
 	dependency faultKind = "the handlers' dependency fails"
 
 	moving faultKind = "move" // a move between brokers; recorded as a fault, but never picked at random
@@ -138,6 +139,9 @@ func (f fault) String() string {
 func replicaName(replica int) string { return string(rune('A' + replica)) }
 
 func drawPlan(d dice, c config) plan {
+	if c.Partial != "" {
+		return drawPartialPlan(d, c)
+	}
 	if c.Defaults {
 		return drawEverydayPlan(d, c)
 	}
@@ -195,6 +199,7 @@ func drawPlan(d dice, c config) plan {
 			p.faults = append(p.faults, p.drawScheduleFault(d.of("errand fault"), c))
 		}
 	}
+	p.addPowerCuts(d.of("power cuts"), c)
 	if c.Moves > 0 {
 		p.addMoves(d.of("moves"), c)
 	}
@@ -240,7 +245,7 @@ func (p *plan) hasOnly(kinds ...faultKind) bool {
 
 // onlyWaits reports whether the faults only make messages wait. No process or connection fails.
 func (p *plan) onlyWaits() bool {
-	return p.hasOnly(missing, full, slow, leaderless, pause, hang, dependency)
+	return p.hasOnly(missing, full, slow, leaderless, pause, hang, largeHang, dependency)
 }
 
 // breaks reports whether a fault affects a destination.

@@ -49,14 +49,12 @@ type process struct {
 	pauses                int
 	uncounted             bool // a move counted this process as dead, so its calls in flight may still finish
 	loggedStall           bool
-	calls                 []*[]string // the keys of each running handler call
+	calls                 int // the number of running handler calls; a batch is one call
 	cables                []*cable
 	plugin                plugins.Generation
 
-	// The time that the circuit last opened, the time of its next probe, and the messages used as probes since it
-	// last closed. Guarded by w.mu.
+	// The time that the circuit last opened, and the time of its next probe, or 0 while it is closed. Guarded by w.mu.
 	openedAt, probeAt time.Duration
-	probes            []string
 }
 
 // newProcess declares a host, but does not run it.
@@ -154,7 +152,7 @@ func (w *world) supervise(replica int, wait time.Duration) {
 		running, p.shutDown = context.WithCancel(w.ending)
 		w.mu.Lock()
 		r.current, r.downtime = p, restartDelay
-		w.record(history.Event{Kind: history.Note, Process: p.name, Text: fmt.Sprint("starts on ", p.site)})
+		w.record(history.Event{Kind: history.Joined, Process: p.name, Text: fmt.Sprint("on ", p.site)})
 		w.mu.Unlock()
 		hosts.Go(func() { p.run(running) })
 		<-p.life.Done()
@@ -271,15 +269,17 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	case strings.HasPrefix(r.Message, "circuit breaker has opened"):
 		p.openedAt, p.probeAt = w.now(), w.now()+pause
 		w.delayedUntil = max(w.delayedUntil, p.probeAt)
+		w.record(history.Event{Kind: history.Opened, Process: p.name, Pause: pause})
 	case strings.HasPrefix(r.Message, "circuit breaker has closed"):
-		p.probeAt, p.probes = 0, nil
+		p.probeAt = 0
+		w.record(history.Event{Kind: history.Closed, Process: p.name})
 	case strings.HasPrefix(r.Message, "unstarted messages have reached the broker's delivery limit"):
 		w.unseenGiveUps += count
 	case strings.HasPrefix(r.Message, "broker is unreachable"):
 		w.pluginCouldNotConnect = true
 	case w.Order != "keep" && len(w.failures) > 0 && (code == "L-NACK" || code == "L-UNS"):
 		// If a nack fails, the message is redelivered only when its lease expires.
-		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
+		w.noteDelay(anyMessage, w.source().MaxHold)
 	case code == "L-ERR" && w.Inbox && w.Batch > 0:
 		w.noteBatchFailure(id, attempt)
 	case code == "L-STALL":

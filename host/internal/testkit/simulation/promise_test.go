@@ -19,11 +19,25 @@ func (x *excuses) promises() history.Promises {
 		MayLose:      known(x.mayLose),
 		MayDuplicate: known(x.mayDuplicate),
 		Healthy:      known(x.isHealthy),
-		KeyOrder:     w.keepsOrder(),
 		Inbox:        w.Inbox,
 		Forwards:     w.Output != "none",
 
+		KeyOrder:           w.keepsOrder(),
+		MayReorder:         x.mayReorder,
 		OutboxEndsOnNewest: true,
+
+		FirstRunOrder: true,
+		OrderGroup: func(name string) string {
+			group, _ := w.orderGroupOf(w.byName[name])
+			return group
+		},
+		MayStartLate: x.mayStartLate,
+		Workers:      w.Workers,
+		ByKey:        w.Order != "none",
+
+		MaxRepeats:   x.maxRepeats,
+		RetriesProbe: true,
+		CouldProbe:   w.couldProbe,
 	}
 }
 
@@ -114,31 +128,30 @@ func (x *excuses) isOvercounted(name string) bool {
 	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(life))
 }
 
-// excuseOrder clears the key of each event whose message may be overtaken, so that the order check skips it.
-func (x *excuses) excuseOrder(events []history.Event) {
+// mayReorder reports whether a message may lose its place under KeepOrder, or in the outbox.
+func (x *excuses) mayReorder(name string) bool {
 	w := x.w
+	if x.lives[name] == nil {
+		return w.overtaken[name]
+	}
 	// Without identities, the inbox cannot recognise the redelivery of a message that the host has given up on.
-	gaveUp, repeated := make(map[string]bool), make(map[string]bool)
+	repeated := x.revived[name] && !w.Identities
+	keyGivenUp := slices.ContainsFunc(w.givenUp, func(other string) bool { return keyOf(other) == keyOf(name) })
+	return repeated || keyGivenUp || w.byName[name].delay > 0 || x.mayHaveTimedOut(name) || x.seemsToCrash(name)
+}
+
+// revivedIn returns the messages that had an effect after their handler had given up on them or dropped them.
+func revivedIn(events []history.Event) map[string]bool {
+	gaveUp, revived := make(map[string]bool), make(map[string]bool)
 	for _, e := range events {
 		if e.Outcome == history.GaveUp || e.Outcome == history.Dropped {
 			gaveUp[e.Message] = true
 		}
-		if e.Kind == history.Effect && gaveUp[e.Message] && !w.Identities {
-			repeated[e.Message] = true
+		if e.Kind == history.Effect && gaveUp[e.Message] {
+			revived[e.Message] = true
 		}
 	}
-	for i := range events {
-		e := &events[i]
-		if slices.ContainsFunc(w.givenUp, func(name string) bool { return keyOf(name) == e.Key }) {
-			e.Key = ""
-		}
-		if w.byName[e.Message].delay > 0 {
-			e.Key = ""
-		}
-		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && (x.mayHaveTimedOut(e.Message) || x.seemsToCrash(e.Message)) {
-			e.Key = ""
-		}
-	}
+	return revived
 }
 
 // checkHistory returns the history so far, the excuses for it, and its violations. The caller does
@@ -152,6 +165,5 @@ func (w *world) checkHistory() ([]history.Event, *excuses, []history.Violation) 
 	events := slices.Concat(w.events, outputs)
 	w.markFinalFailures(events)
 	x := w.newExcuses(events)
-	x.excuseOrder(events)
 	return events, x, history.Check(events, x.promises())
 }

@@ -173,7 +173,7 @@ func (w *world) checkSharedRate(name string) {
 			runs++
 		}
 	}
-	if runs > int(10*w.SharedRate)+rateBurst {
+	if runs > int(10*w.SharedRate)+rateBurst+w.Replicas { // each replica may have kept one permit from before these ten seconds
 		w.fail(name, fmt.Sprintf("%d runs within ten seconds exceed the shared rate limit", runs))
 	}
 }

@@ -62,6 +62,9 @@ func TestSimulation(t *testing.T) {
 		if hasMoves(dice(0).at(seed)) {
 			run("moves", seed, simulateMoves)
 		}
+		if hasPartialFault(dice(0).at(seed)) {
+			run("partial", seed, simulatePartialFault)
+		}
 	}
 	fmt.Print(&applied)
 }
@@ -82,6 +85,10 @@ func simulateMoves(t *testing.T, seed int) (messages int, applied tally) {
 	return simulateWorld(t, seed, dice(0).at(seed).of("moves"), drawMovingConfig)
 }
 
+func simulatePartialFault(t *testing.T, seed int) (messages int, applied tally) {
+	return simulateWorld(t, seed, dice(0).at(seed).of("partial"), drawPartialConfig)
+}
+
 func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (messages int, applied tally) {
 	c, table := acceptedConfig(t, d, draw)
 	w := newWorld(d, c)
@@ -91,9 +98,8 @@ func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (mess
 	time.Sleep(time.Hour) // let the timers of killed hosts expire, so that any remaining goroutine is a leak
 
 	events, excuses, violations := w.checkHistory()
-	w.checkStartOrder(events, excuses)
+	violations = append(violations, excuses.checkCosts(events)...)
 	w.checkRefunds(excuses)
-	w.checkRepeats(excuses)
 	w.checkDeliveryLimit(excuses)
 	w.owners.checkHandovers(excuses)
 	w.checkTimers(excuses)

@@ -78,3 +78,33 @@ func (w *world) breakBrokers(cause func(*memory.Broker) (repair func())) (repair
 		}
 	}
 }
+
+// noteUnfetched notes the messages that no replica has fetched yet. It must be called at least once every
+// watchInterval. The caller does not hold w.mu.
+func (w *world) noteUnfetched() {
+	if w.Replicas == 1 || w.Moves > 0 {
+		return
+	}
+	var names []string
+	if s := w.sites[0]; w.source().leased {
+		s.leases.Each(func(m *leasetest.Message) {
+			if m.Deliveries == 0 {
+				names = append(names, nameIn(m.Payload))
+			}
+		})
+	} else {
+		for _, m := range s.unfinished() {
+			if m.Deliveries == 0 {
+				names = append(names, nameIn(m.Payload))
+			}
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, name := range names {
+		// A message that was missing at an earlier call has been fetched and refunded. One that has run is a copy.
+		if w.now()-max(w.unfetchedAt[name], w.byName[name].at) <= watchInterval && w.runs[name] == 0 {
+			w.unfetchedAt[name] = w.now()
+		}
+	}
+}

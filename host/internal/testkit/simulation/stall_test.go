@@ -39,6 +39,7 @@ type watcher struct {
 func (w *world) watch() {
 	v := &watcher{w: w}
 	for !v.failed && sleep(w.ending, watchInterval) {
+		w.noteUnfetched()
 		v.look()
 	}
 }

@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -21,6 +22,7 @@ const (
 	checkAttempts    check = "a wait costs no attempt"
 	checkProbes      check = "an open circuit spreads its probes"
 	checkResumes     check = "work resumes after a fault"
+	checkWaits       check = "no wait beside an idle worker"
 	checkOneWorker   check = "one worker starts in order"
 	checkByKey       check = "ByKey starts each key in order"
 	checkKeyOrder    check = "KeepOrder holds through retries"
@@ -51,7 +53,7 @@ const (
 )
 
 var checks = []check{
-	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes,
+	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes, checkWaits,
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
 	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain, checkSlowOrder, checkRefusals, checkHealthy,
@@ -69,7 +71,7 @@ func (t tally) add(c check, name string) {
 	t[c][name] = true
 }
 
-// tallyHistory records which of history.Check's rules applied to each message.
+// tallyHistory records which of package history's rules applied to each message.
 func (w *world) tallyHistory(events []history.Event, x *excuses) {
 	for _, e := range events {
 		name := e.Message
@@ -84,12 +86,23 @@ func (w *world) tallyHistory(events []history.Event, x *excuses) {
 			add(checkLoss, !x.mayLose(name))
 			add(checkDuplicates, !x.mayDuplicate(name))
 			add(checkLetters, w.DeadLetters != "none" && x.isHealthy(name))
-			add(checkKeyOrder, handled && w.keepsOrder() && e.Key != "")
+			add(checkKeyOrder, handled && w.keepsOrder() && !x.mayReorder(name))
+			add(checkRepeats, x.limitsRepeats(name))
+			if _, row := w.orderGroupOf(w.byName[name]); row != "" {
+				add(row, w.runs[name] > 0 && !x.mayStartLate(name))
+			}
 			add(checkForwards, handled && w.Output != "none" && !x.mayLose(name))
 			add(checkInbox, handled && w.Inbox)
+		case history.Probed:
+			add(checkProbes, len(w.spares[start{e.Process, e.At}]) > 0)
+		case history.Started:
+			followsFault := func(s *injectedFault) bool { return w.byName[name].at < s.ended && s.ended <= e.At }
+			if slices.ContainsFunc(w.injected, followsFault) {
+				w.tally.add(checkResumes, "")
+			}
 		case history.Committed:
 			_, name, _ = strings.Cut(name, "-")
-			add(checkOutbox, e.Key != "")
+			add(checkOutbox, !x.mayReorder(e.Message))
 		default:
 		}
 	}

@@ -61,20 +61,24 @@ type world struct {
 	outages       int
 	brokerUpAt    time.Duration // the end of the latest outage
 	injected      []*injectedFault
-	faultsEnded   time.Duration        // when the last fault ended; forever until then
-	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
-	quietUntil    time.Duration        // the end of the latest snooze, which may have become an in-memory retry
-	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
-	failedWrites  []time.Duration      // the times at which a journal write returned an error
-	runs          map[string]int       // handler runs by message
-	failures      map[string]*failures // the failures of each message whose handler has failed or snoozed
-	deliveries    map[string]uint32    // the broker's delivery counts at the last checkHistory
-	givenUp       []string             // the messages that the source has discarded at its delivery limit
-	unseenGiveUps int                  // how many of givenUp never reached a host, according to the plugins' logs
-	stored        map[string]bool      // the messages that have been in the journal
-	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
-	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
-	copies        map[string]storedCopy
+	faultsEnded   time.Duration            // when the last fault ended; forever until then
+	activeUntil   time.Duration            // the end of the latest handler run, pause or long retry delay
+	quietUntil    time.Duration            // the end of the latest snooze, which may have become an in-memory retry
+	delayedUntil  time.Duration            // the latest end of a retry delay, a circuit's pause or a dead letter's hold
+	failedWrites  []time.Duration          // the times at which a journal write returned an error
+	runs          map[string]int           // handler runs by message
+	failures      map[string]*failures     // the failures of each message whose handler has failed or snoozed
+	deliveries    map[string]uint32        // the broker's delivery counts at the last checkHistory
+	givenUp       []string                 // the messages that the source has discarded at its delivery limit
+	unseenGiveUps int                      // how many of givenUp never reached a host, according to the plugins' logs
+	stored        map[string]bool          // the messages that have been in the journal
+	overtaken     map[string]bool          // the outbox messages that have lost their place in the order
+	crashSuspects map[string]bool          // the messages that a host has logged as the cause of its crashes
+	parkDelays    map[string]time.Duration // for each copy in the journal, the longest delay after its latest failed publish
+	unfetchedAt   map[string]time.Duration // for each message, the last time that it was seen at the broker before any replica had fetched it
+	delays        []delay
+	spares        map[start][]string // for each probe, the messages that have never run and that it could have used instead
+	batches       int
 	commits       int
 	timers        map[string]*timer   // by ID
 	changes       []*change           // the calls that schedule and cancel messages
@@ -100,7 +104,8 @@ func newWorld(d dice, c config) *world {
 		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), db: memjournal.New(),
 		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
 		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
-		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{}, copies: map[string]storedCopy{},
+		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{}, parkDelays: map[string]time.Duration{},
+		unfetchedAt: map[string]time.Duration{}, spares: map[start][]string{},
 		timers: map[string]*timer{}, successes: map[string][]*timer{}, stages: map[moveStage]chan struct{}{}, attempts: map[string][]attempt{},
 	}
 	for _, m := range w.messages {
@@ -242,7 +247,7 @@ func (w *world) publish() {
 	for _, m := range w.messages {
 		w.sleepUntil(m.at)
 		name := m.name()
-		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.version, Text: "in " + m.partition})
+		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.offset, Text: "in " + m.partition})
 		var to *site
 		w.locked(func() { to = w.producersAt })
 		to.broker.Publish(inputQueue, w.encode(m))
@@ -293,7 +298,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 	switch {
 	case c.Action == memjournal.DeadLettered:
 		e.Kind, e.Text = history.DeadLettered, ""
-		w.delayedUntil = max(w.delayedUntil, w.now()+longestHold)
+		w.noteDelay(e.Message, longestHold)
 	case c.Action == memjournal.Named:
 		w.noteNamed(e.Message)
 	case c.Action != memjournal.Stored && c.Action != memjournal.Copied, w.timers[e.Message] != nil:
