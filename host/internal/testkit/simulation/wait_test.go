@@ -126,12 +126,15 @@ func (w *world) faultTimes(wait history.Wait) (spans []history.Span) {
 // hits reports whether a fault of one replica affects the named process.
 func (f fault) hits(process string) bool { return strings.HasPrefix(process, replicaName(f.replica)) }
 
-// limitTimes returns the periods in which other runs used up a window, the memory budget or a shared rate limit.
+// limitTimes returns the periods in which other runs held a lock, or used up a window, the memory budget or a
+// shared rate limit.
 func (w *world) limitTimes(wait history.Wait) (spans []history.Span) {
 	for _, r := range wait.Runs {
 		switch {
+		case w.Inbox && w.InHandlers: // its transaction locks a schedule name, so other commits wait
+			spans = append(spans, r.Span)
 		case r.Process != wait.Process:
-			if w.SharedRate > 0 {
+			if w.SharedRate > 0 { // the wait for a permit begins again
 				spans = append(spans, history.Span{From: r.From, To: r.From})
 			}
 		case w.hasSmallWindow(), w.Inbox && w.Batch > 0: // an inbox batch keeps its messages while parts of it run again
