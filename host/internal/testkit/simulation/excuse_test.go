@@ -99,9 +99,7 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		}
 	}
 	for _, l := range x.lives {
-		// After a broker restart, a PostgreSQL-like source refuses the acks even of messages that had not started.
-		restarted := w.source().Refunds && x.hadFault(span{l.published, l.began}, func(f fault) bool { return f.kind == outage })
-		if l.began == forever || restarted {
+		if l.began == forever {
 			l.began = l.published
 		}
 	}
