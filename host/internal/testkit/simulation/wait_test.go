@@ -126,8 +126,8 @@ func (w *world) faultTimes(wait history.Wait) (spans []history.Span) {
 // hits reports whether a fault of one replica affects the named process.
 func (f fault) hits(process string) bool { return strings.HasPrefix(process, replicaName(f.replica)) }
 
-// limitTimes returns the periods in which other runs held a lock, or used up a window, the memory budget or a
-// shared rate limit.
+// limitTimes returns the periods in which other runs held a lock, had to run alone, or used up a window, the
+// memory budget or a shared rate limit.
 func (w *world) limitTimes(wait history.Wait) (spans []history.Span) {
 	for _, r := range wait.Runs {
 		switch {
@@ -137,7 +137,9 @@ func (w *world) limitTimes(wait history.Wait) (spans []history.Span) {
 			if w.SharedRate > 0 { // the wait for a permit begins again
 				spans = append(spans, history.Span{From: r.From, To: r.From})
 			}
-		case w.hasSmallWindow(), w.Inbox && w.Batch > 0: // an inbox batch keeps its messages while parts of it run again
+		case w.hasSmallWindow(), slices.Contains(w.isolating, r.Process):
+			spans = append(spans, r.Span)
+		case w.Inbox && w.Batch > 0: // an inbox batch keeps its messages while parts of it run again
 			spans = append(spans, r.Span)
 		case w.Budget > 0 && w.Order == "none":
 			spans = append(spans, history.Span{From: r.From, To: min(r.To, r.From+stuckTime)})

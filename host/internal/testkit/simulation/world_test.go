@@ -74,6 +74,7 @@ type world struct {
 	stored        map[string]bool          // the messages that have been in the journal
 	overtaken     map[string]bool          // the outbox messages that have lost their place in the order
 	crashSuspects map[string]bool          // the messages that a host has logged as the cause of its crashes
+	isolating     []string                 // the processes that have run a message alone, to find the cause of their crashes
 	parkDelays    map[string]time.Duration // for each copy in the journal, the longest delay after its latest failed publish
 	unfetchedAt   map[string]time.Duration // for each message, the last time that it was seen at the broker before any replica had fetched it
 	delays        []delay
