@@ -184,7 +184,7 @@ func dueAt(wait history.Wait, delays []history.Span) time.Duration {
 // The rules are those of "Ack timeouts and leases" in docs/internals/design.md.
 func (x *excuses) timesElsewhere(wait history.Wait, due time.Duration) (spans []history.Span) {
 	w, name := x.w, wait.Message
-	fetchedFrom, storedAt := w.unfetchedAt[name], x.lives[name].stored
+	fetchedFrom, storedAt := w.fetchedFrom(w.byName[name]), x.lives[name].stored
 	between := func(from, to time.Duration) {
 		if from <= to {
 			spans = append(spans, history.Span{From: from, To: to})
@@ -223,6 +223,18 @@ func (x *excuses) timesElsewhere(wait history.Wait, due time.Duration) (spans []
 		}
 	}
 	return spans
+}
+
+// fetchedFrom returns the earliest time at which a replica may have had m, or a message without a handler that
+// locks m's key at the broker. The history has no run of such a message.
+func (w *world) fetchedFrom(m message) time.Duration {
+	at := w.unfetchedAt[m.name()]
+	for _, earlier := range w.messages[:m.offset] {
+		if w.locksKeys() && earlier.key == m.key && !earlier.hasHandler() {
+			at = min(at, w.unfetchedAt[earlier.name()])
+		}
+	}
+	return at
 }
 
 // aftermaths returns the waits that can follow the explained ones.
