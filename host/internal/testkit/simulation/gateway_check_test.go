@@ -40,6 +40,7 @@ type arrival struct {
 	*reading
 	socket      *socket
 	fromJournal bool
+	queuedAt    time.Duration // when it reached the plugin
 }
 
 // offline is a period in which the host knows that the uplink is down.
@@ -372,15 +373,17 @@ func (g *gateway) checkTopicOrder() {
 // checkStoredOrder checks that publishes from the journal first arrive in the order of their entries.
 // It leaves out retries, which have a due time, and messages with two entries.
 func (g *gateway) checkStoredOrder(firsts []arrival) {
-	var previous *reading
+	var previous arrival
 	for _, a := range firsts {
 		if !a.fromJournal || a.attemptsUsed > 0 || a.twins > 0 {
 			continue
 		}
-		if previous != nil && a.storedAs < previous.storedAs {
+		// Several workers can publish at the same instant, and Go may run them in any order.
+		raced := g.Workers > 1 && a.queuedAt == previous.queuedAt
+		if previous.reading != nil && a.storedAs < previous.storedAs && !raced {
 			g.fail(checkOldestFirst, a.reading, "arrived after %s, which was stored later", previous.name())
 		}
-		previous = a.reading
+		previous = a
 	}
 }
 

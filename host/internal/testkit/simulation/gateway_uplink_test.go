@@ -68,6 +68,7 @@ type post struct {
 	*reading
 	done        func(pluginapi.Receipt)
 	fromJournal bool
+	queuedAt    time.Duration // when the publish reached the plugin
 	sent        bool          // the publish was sent at least once
 	accepted    bool          // the publish reached the broker on the current connection
 	receiptAt   time.Duration // when its receipt is due on the current connection
@@ -194,7 +195,7 @@ func (u *uplink) accept(p *post) {
 	if len(u.queued) == 0 && u.socket != nil && len(u.socket.inFlight) == 0 {
 		u.silentSince = u.g.now()
 	}
-	p.fromJournal = p.wasClaimed && p.awaits
+	p.fromJournal, p.queuedAt = p.wasClaimed && p.awaits, u.g.now()
 	switch {
 	case u.g.now() < u.blockedUntil[p.reading]:
 		u.answer(p, pluginapi.Refused(errBreaking))
@@ -276,7 +277,7 @@ func (u *uplink) arrive(p *post) {
 		p.accepted = true
 		g.checkOvertaking(p.reading)
 		p.arrived = true
-		g.arrivals = append(g.arrivals, arrival{p.reading, s, p.fromJournal})
+		g.arrivals = append(g.arrivals, arrival{p.reading, s, p.fromJournal, p.queuedAt})
 		u.carry(p.receiptAt, func() { u.receive(pluginapi.Confirmed()) })
 	}
 }
