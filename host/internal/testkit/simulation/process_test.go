@@ -152,6 +152,7 @@ func (w *world) supervise(replica int, wait time.Duration) {
 		running, p.shutDown = context.WithCancel(w.ending)
 		w.mu.Lock()
 		r.current, r.downtime = p, restartDelay
+		p.site.readers = append(p.site.readers, p.name)
 		w.record(history.Event{Kind: history.Joined, Process: p.name, Text: fmt.Sprint("on ", p.site)})
 		w.mu.Unlock()
 		hosts.Go(func() { p.run(running) })

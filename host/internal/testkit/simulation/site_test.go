@@ -17,7 +17,8 @@ type site struct {
 
 	// Guarded by world.mu.
 	partitions map[string]*tenure
-	abandoned  []span // the periods in which the service had moved to another broker
+	readers    []string // the processes that have run on it
+	abandoned  []span   // the periods in which the service had moved to another broker
 }
 
 func (w *world) addSite(transport, group string) {

@@ -95,7 +95,7 @@ func (c config) hasSmallWindow() bool { return c.Window > 0 || c.WindowBytes > 0
 func (x *excuses) explain(wait history.Wait) []history.Span {
 	w := x.w
 	due := w.dueTimes(wait)
-	spans := slices.Concat(due, w.faultTimes(wait), w.limitTimes(wait), w.handoverTimes(wait), x.timesElsewhere(wait, dueAt(wait, due)))
+	spans := slices.Concat(due, w.faultTimes(wait), w.haltTimes(wait), w.limitTimes(wait), w.handoverTimes(wait), x.timesElsewhere(wait, dueAt(wait, due)))
 	return append(spans, w.aftermaths(wait, spans)...)
 }
 
@@ -118,6 +118,19 @@ func (w *world) faultTimes(wait history.Wait) (spans []history.Span) {
 		elsewhere := s.kind == pause && !s.hits(wait.Process)
 		if !elsewhere && s.kind != hang && s.kind != largeHang && s.kind != dependency {
 			spans = append(spans, history.Span{From: s.from, To: s.ended + w.recoveryTime(s)})
+		}
+	}
+	return spans
+}
+
+// haltTimes returns the periods in which the idle process had missed a move, and so had to stay halted.
+func (w *world) haltTimes(wait history.Wait) (spans []history.Span) {
+	for _, s := range w.sites {
+		if !slices.Contains(s.readers, wait.Process) {
+			continue
+		}
+		for _, left := range s.abandoned {
+			spans = append(spans, history.Span{From: left.from, To: left.to})
 		}
 	}
 	return spans
