@@ -47,7 +47,8 @@ func (c *checker) findRuns(byName map[string]*message) (frozenRuns map[int]bool)
 			p = &process{}
 			processes[e.Process] = p
 		}
-		switch m := byName[e.Message]; {
+		m := byName[e.Message]
+		switch {
 		case e.Kind == Killed:
 			for _, r := range p.active {
 				r.end = i

@@ -87,7 +87,8 @@ func (w *world) noteUnfetched() {
 		return
 	}
 	var names []string
-	if s := w.sites[0]; w.source().leased {
+	s := w.sites[0]
+	if w.source().leased {
 		s.leases.Each(func(m *leasetest.Message) {
 			if m.Deliveries == 0 {
 				names = append(names, nameIn(m.Payload))
