@@ -205,6 +205,26 @@ func TestHungHandlersOfManySubscriptionsExceedTheBudgetOnlySlowly(t *testing.T) 
 	})
 }
 
+func TestHungRetriesExceedTheBudgetOnlySlowlyEvenIfTheWindowIsExempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := rig.NewLocal(t, rig.AcksOnly(), false)
+		r.Opts = []host.Option{host.WithMemoryBudget(roomForSeven / 2)}
+		r.Wrap = memjournal.New().Open("a", nil).Alone()
+		r.Window = []host.SubscriptionOption{host.Window(4, 2<<20)}
+		var hung atomic.Int32
+		r.Start(func(ctx context.Context, m *rig.RawMessage) error {
+			if m.Attempt() == 1 {
+				return host.RetryAfter(time.Second, nil)
+			}
+			hung.Add(1)
+			return hang(ctx, m)
+		}, host.Workers(16), host.LocalRetries())
+		r.Send(slices.Repeat([]string{huge("x")}, 16)...)
+		r.After(15 * time.Minute)
+		r.Expect("10", hung.Load())
+	})
+}
+
 func TestMessagesThatNoWorkerCanStartExceedTheBudgetOnlySlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTightRig(t, rig.AcksOnly(), false)

@@ -248,7 +248,7 @@ func (j *job) startNew() time.Duration {
 
 // waitingBytes returns the size of the letters that wait for a retry, or are blocked in their subscription.
 func (j *job) waitingBytes() int64 {
-	n := j.injector.WaitingBytes()
+	n := j.injector.WaitingBytes(j.memory)
 	for _, m := range j.waiting {
 		n += m.size()
 	}

@@ -2,7 +2,11 @@
 
 package stream
 
-import "time"
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/base/budget"
+)
 
 // This file lowers a window's byte credit to its share of the memory budget.
 
@@ -30,17 +34,18 @@ func (s *Source) SetProbing(on bool) {
 // MemoryDivided applies the new limit of Options.Memory after the budget was redistributed.
 func (s *Source) MemoryDivided() {
 	if s.conn != nil {
-		s.conn.markStuck()
+		s.conn.window.markStuck(s.o.Memory)
 		s.updateByteCredit()
 		s.reportMemory()
 	}
 }
 
 // WaitingBytes returns the size of the injected deliveries that count as waiting; see Item.MarkWaiting.
-func (in *Injector) WaitingBytes() int64 {
+// share is the caller's part of the memory budget, and may be nil.
+func (in *Injector) WaitingBytes(share *budget.Share) int64 {
 	in.conn.mu.Lock()
 	defer in.conn.mu.Unlock()
-	in.conn.markStuck()
+	in.conn.window.markStuck(share)
 	return int64(in.conn.window.waitingBytes)
 }
 
@@ -76,9 +81,8 @@ func (w *window) markWaiting(i *Item) {
 
 // markStuck marks the old deliveries as waiting. One that is in a handler needs only StuckAfter, so that hung
 // handlers do not leave the other workers idle. That exception ends while the budget is overdrawn.
-func (c *conn) markStuck() {
-	w, now := &c.window, time.Now()
-	overdrawn := c.source.o.Memory.Overdrawn()
+func (w *window) markStuck(share *budget.Share) {
+	now, overdrawn := time.Now(), share.Overdrawn()
 	for i := w.first; i != nil && now.Sub(i.Received) >= StuckAfter; i = i.next {
 		if i.running && !overdrawn || now.Sub(i.Received) >= w.patience() {
 			w.markWaiting(i)

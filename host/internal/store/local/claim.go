@@ -83,7 +83,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	if !running {
 		return readAhead, nil
 	}
-	starved, waiting := false, q.Target.WaitingBytes()
+	starved, waiting := false, q.Target.WaitingBytes(q.memory)
 	for _, g := range groups {
 		c, ok := q.sizeClaim(g, sharing, queued, waiting, now)
 		if !ok {
