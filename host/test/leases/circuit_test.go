@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,6 +121,36 @@ func TestOpenCircuitLeavesStoredRetriesToAHealthyReplica(t *testing.T) {
 		time.Sleep(lease)
 		if got := len(w.allRuns()); got != 20 {
 			w.t.Errorf("%d messages have succeeded, want all 20", got)
+		}
+	})
+}
+
+func TestSnoozedRetryKeepsItsDelayWhenTheCircuitReturnsLaterOnesOfItsKey(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.journal = memjournal.New()
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{Of: 4}), host.Backoff(host.Constant(10 * time.Second))}
+		var started sync.Map
+		var snoozerRuns atomic.Int32
+		w.work = func(_ context.Context, _ *replica, m string) error {
+			_, ranBefore := started.LoadOrStore(m, true)
+			switch {
+			case m == "a40": // far enough into the key's stored backlog to be claimed with later messages
+				snoozerRuns.Add(1)
+				return host.Snooze(10*time.Minute, nil)
+			case !ranBefore && (m == "a1" || m[0] == 'b'):
+				return errDown
+			}
+			return nil
+		}
+		w.publish("a", 100)
+		w.add("a")
+		time.Sleep(time.Minute)
+		for i := range 3 {
+			w.publish(fmt.Sprint("b", i, "-"), 1)
+		}
+		time.Sleep(2 * time.Minute)
+		if got := snoozerRuns.Load(); got != 1 {
+			w.t.Errorf("the snoozed message ran %d times within its delay, want 1", got)
 		}
 	})
 }

@@ -100,7 +100,8 @@ func (e *Executor) TakeLost() int {
 
 // Unwanted reports whether a queued item must not be started.
 func (e *Executor) Unwanted(item *stream.Item) bool {
-	if line := item.Line(); line != nil && line.Stopped {
+	// A retry that is no follower has no unfinished predecessor, so only a later one can have stopped its line.
+	if line := item.Line(); line != nil && line.Stopped && item.Local.Follower {
 		return true
 	}
 	phase := e.Phase()
