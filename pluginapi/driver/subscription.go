@@ -224,7 +224,8 @@ func (s *Subscription) Revoke(scope string) {
 //
 // With leases and Refunds, Read itself may call HandOver before Poll, if the broker will refuse the acks of
 // earlier Reads' deliveries. HandOver then refunds those deliveries instead of revoking them, and waits until
-// Settle has applied all verdicts. The host may keep a running handler's delivery, if no order depends on it.
+// Settle has applied all verdicts. The host may keep a running handler's delivery, if it has no scope and no
+// order depends on it.
 func (s *Subscription) HandOver(ctx context.Context, scopes ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

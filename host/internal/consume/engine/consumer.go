@@ -140,9 +140,9 @@ func NewConsumer(o Options) *Consumer {
 	return c
 }
 
-// keepsRunning implements stream.Options.KeepsRunning. A source with refunds hands its messages over only to
-// deliver them again in order. That is no reason to cancel a handler if the subscription has no order, or if the
-// source itself holds back the key's later messages.
+// keepsRunning implements stream.Options.KeepsRunning. A source with refunds hands over messages without a scope
+// only to deliver them again in order. That is no reason to cancel a handler if the subscription has no order, or if
+// the source itself holds back the key's later messages.
 func (c *Consumer) keepsRunning(caps *core.Capabilities) bool {
 	o := &c.o
 	unordered := o.Workers > 1 && o.Key == nil && o.KeyHeader == ""
