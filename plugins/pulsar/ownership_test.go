@@ -169,6 +169,20 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 	}
 }
 
+// Without KeepOrder no ownership runs out, so only the failover itself can cancel a handler.
+func TestFailoverCancelsHandlersDuringAShutdown(t *testing.T) {
+	t.Parallel()
+	r := startReplicas(t, settings.TypeFailover, serviceOptions{})
+	r.Cancel()
+	waittest.Until(t, "the first replica shuts down", func() bool { return strings.Contains(r.Log.String(), "host is shutting down") })
+	second := r.join()
+	waittest.Until(t, "the moved keys' handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
+	r.open()
+	r.ExpectCleanExit()
+	r.awaitEmpty(0, 1)
+	endAll(second)
+}
+
 func TestFailoverCancelsHandlersAfterAnUnloadWithoutKeepOrder(t *testing.T) {
 	t.Parallel()
 	r := startReplicas(t, settings.TypeFailover, serviceOptions{})

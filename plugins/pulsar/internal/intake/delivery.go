@@ -98,6 +98,7 @@ func (in *Intake) deliver(d *delivery, now time.Time) pluginapi.Delivery {
 		return out
 	}
 	in.setState(d, delivered)
+	d.entry.lane.scope = out.Scope
 	if p := &in.config.Profile; p.MaxHold > 0 || p.Rewinds {
 		d.deadline, d.element = now.Add(p.MaxHold), in.inFlight.PushBack(d)
 	}

@@ -56,6 +56,8 @@ type Intake struct {
 	unsorted                           bool        // true if a rewind has appended to the queue, which must be sorted again
 	inFlight                           list.List   // holds *delivery values, in order of ack deadline
 	voids                              []*delivery // void deliveries that Receive has not reported yet
+	stopped                            bool        // Receive will not be called again
+	handOver                           func(ctx context.Context, scopes []string) error
 	arrivals                           uint64
 	queuedBytes, retained, unconfirmed int
 	delivered, window                  int           // the number of messages that the host holds, and its latest window

@@ -57,6 +57,7 @@ type Lane struct {
 	broker Broker
 	wake   chan struct{} // wakes sendAcks
 
+	scope                 string // the scope of the lane's deliveries; empty before the first
 	entries               map[entryID]*entry
 	acks                  []*entry  // entries whose acks are waiting to be sent
 	remembered            list.List // idle entries that are kept to filter out redeliveries, oldest first

@@ -39,6 +39,7 @@ func (l *Lane) reassign() {
 func (l *Lane) markReassigned() {
 	if l.in.config.Failover || l.in.config.KeepOrder {
 		l.each(func(d *delivery) { d.reassigned = true })
+		l.interrupt()
 	}
 }
 
