@@ -148,6 +148,11 @@ func (r *Rules) IsLast(attempt uint64) bool {
 // IsOver reports whether an attempt is past the attempt limit, so that its handler must not run.
 func (r *Rules) IsOver(attempt uint64) bool { return attempt > 0 && r.IsLast(attempt-1) }
 
+// IsLate reports whether a message that first failed this long ago is given up at its next failure.
+func (r *Rules) IsLate(elapsed time.Duration) bool {
+	return r.MaxElapsed > 0 && elapsed >= r.MaxElapsed
+}
+
 // Limited reports whether the attempts are limited in number or time.
 func (r *Rules) Limited() bool { return r.MaxAttempts > 0 || r.MaxElapsed > 0 }
 
@@ -155,7 +160,7 @@ func giveUp(r *Rules, s *Source, c *Case) Reason {
 	switch {
 	case c.Blame == BlamePermanent:
 		return NeverRetried
-	case r.MaxElapsed > 0 && c.Elapsed >= r.MaxElapsed:
+	case r.IsLate(c.Elapsed):
 		return TimeLimit
 	case r.IsLast(c.Attempt):
 		return AttemptLimit

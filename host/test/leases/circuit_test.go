@@ -58,6 +58,29 @@ func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T
 	}
 }
 
+func TestOpenCircuitProbesWithNewMessagesOnceRetriesHaveUsedUpTheirTime(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.journal = memjournal.New()
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.MaxElapsed(10 * time.Minute), host.StoreDeadLetters()}
+		end := time.Now().Add(20 * time.Minute)
+		w.work = func(context.Context, *replica, string) error {
+			time.Sleep(10 * time.Millisecond)
+			if time.Now().Before(end) {
+				return errDown
+			}
+			return nil
+		}
+		for i := range 60 {
+			w.publish(fmt.Sprint("k", i, "-"), 1)
+		}
+		w.add("a")
+		w.drain()
+		if got := len(w.allRuns()); got != 60 {
+			w.t.Errorf("%d messages have succeeded, want all 60", got)
+		}
+	})
+}
+
 func TestOneBadMessageDoesNotKeepTheCircuitOpen(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
 		w.order, w.rules = nil, []host.Rule{host.CircuitBreaker(host.Circuit{Of: 1}), host.Backoff(host.Constant(time.Second))}

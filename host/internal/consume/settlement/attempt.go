@@ -104,12 +104,16 @@ func (a *attempt) count(c *core.Case) {
 	}
 }
 
-// IsLastRetry reports whether a queued item has used an attempt, and has only one left.
+// IsLastRetry reports whether a queued item has used an attempt, and has only one left. That includes a local
+// retry whose time limit has passed.
 func (e *Executor) IsLastRetry(item *stream.Item) bool {
 	var number uint64
 	switch {
 	case item.Handled():
 	case item.Past != nil:
+		if first := item.Past.FirstFailure; !first.IsZero() && e.rules.IsLate(time.Since(first)) {
+			return true
+		}
 		number = item.Past.Attempts + 1
 	case !e.o.Policy.Local:
 		in := item.Delivery()
