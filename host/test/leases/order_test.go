@@ -73,6 +73,24 @@ func TestHangingHandlersDoNotReorderPrefetchedMessages(t *testing.T) {
 	})
 }
 
+func TestIdleWorkerGetsAMessageAfterAnotherHasSkippedABusyKey(t *testing.T) {
+	simulate(t, unordered, func(w *world) {
+		w.order, w.workers = []host.Rule{host.ByKey()}, 3
+		w.work = func(ctx context.Context, r *replica, m string) error {
+			if m == "a1" || m == "b1" {
+				return takes(10*time.Second)(ctx, r, m)
+			}
+			return nil
+		}
+		w.publish("a", 2)
+		w.publish("b", 1)
+		w.publish("c", 1)
+		w.add("a")
+		time.Sleep(time.Second)
+		w.wantRuns("c", "1")
+	})
+}
+
 func TestPausedReplicaReturnsAllItsMessagesAndResumesInOrder(t *testing.T) {
 	eachOrder(t, func(w *world) {
 		r := w.pauseInBacklog()

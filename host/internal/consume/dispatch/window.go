@@ -45,6 +45,7 @@ type AutoWindow struct {
 type pace struct {
 	ahead   int
 	running int  // deliveries that are in a handler
+	backlog int  // deliveries that waited for their keys when the window was last sized
 	widened bool // the window currently exceeds its minimum only because of waiting deliveries
 
 	// lookups holds how long the latest lookups of blocked keys took. Only the shortest counts, so
@@ -113,7 +114,7 @@ func (d *Dispatcher) resize() {
 	if d.queue.newFirst && fromJournal > 0 {
 		extra += concurrency // a new message can overtake stored retries only if it was prefetched
 	}
-	d.pace.widened = ahead == 0 && waiting > 0
+	d.pace.widened, d.pace.backlog = ahead == 0 && waiting > 0, d.queue.backlog
 	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // 2*ahead leaves room for messages that are being settled
 }
 
@@ -143,6 +144,15 @@ func (w *worker) startCall(n int) {
 	}
 	w.watch.running = n
 	w.d.pace.running += n
+	w.d.widenForIdleWorkers()
+}
+
+// widenForIdleWorkers grows the window by the jobs that wait for their keys, if a worker has nothing to start.
+// The worker that set those jobs aside would otherwise do that only after its handler has returned.
+func (d *Dispatcher) widenForIdleWorkers() {
+	if d.queue.backlog > d.pace.backlog && !d.queue.ready() && d.pace.running < d.c.Concurrency() {
+		d.resize()
+	}
 }
 
 // endCall notes that the worker's handler call, if any, is over.

@@ -88,13 +88,14 @@
 //
 // # Known failures
 //
-// Four rare cases fail a check. None loses or reorders a message.
+// Five rare cases fail a check. None loses or reorders a message.
 //
 //   - After a long freeze, a message reaches the host with little of its lease left. The lease can
 //     end before the host extends it, and the key then waits for one more lease (seed 4006369).
 //   - One gateway replica is disconnected while another's link is silent. They disagree on what an
 //     entry waits for, and rewrite it about twice a second (seed 7119).
 //   - Two gateway replicas read entries more often than their probes explain during an outage (seed 1102304).
+//   - On a very slow link, two gateway replicas' probes wait behind their own duplicates (seed 5300662).
 //   - Without a journal, a message whose dead letter is refused can go to another replica each minute.
 //     Each reports a problem, but none reports a stall in time (seed 500363).
 package simulation
