@@ -240,9 +240,15 @@ func TestABrokerRestartLosesAndRepeatsNoPublish(t *testing.T) {
 	r.conn.Publish(f.ctx, []pluginapi.Outgoing{servicetest.Message(f.name, "during")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
 	f.must(server.Start())
 	r.awaitUp()
-	if waittest.Receive(t, receipt).Status != pluginapi.ReceiptConfirmed { // the restart outlasted the publish timeout
+	status := waittest.Receive(t, receipt).Status // on a busy machine, the restart can outlast the publish timeout
+	if status == pluginapi.ReceiptRefused {
 		r.publish(servicetest.Message(f.name, "during"))
 	}
 	r.publish(servicetest.Message(f.name, "after"))
-	r.expect("during", "after")
+	first := servicetest.Payloads(r.take(1))
+	if status == pluginapi.ReceiptUnknown && first[0] == "after" { // an unknown receipt allows either outcome
+		return
+	}
+	servicetest.Expect(r, "payloads", first, "during")
+	r.expect("after")
 }
