@@ -24,6 +24,9 @@ const (
 	// one lived, plus a margin. The watch delays the next message, so it is limited.
 	watchMargin  = 250 * time.Millisecond
 	longestWatch = 30 * time.Second
+	// If a spare process survives its watch, the next watch waits for watchSpacing times as long. This
+	// limits the time that a run of bad messages spends in watches.
+	watchSpacing = 20
 	// stoppingPoll is how often a watch checks for a shutdown.
 	stoppingPoll = 100 * time.Millisecond
 	// startPatience is how long a call may wait for a start that is likely to fail. The call occupies
@@ -53,6 +56,7 @@ type Pool struct {
 	closed bool
 	// toleratesOutage means that a process has replied, so the command is known to work.
 	toleratesOutage bool
+	nextWatch       time.Time // the earliest time for another watch, except during an outage
 
 	down      error // the latest failed start of the current outage, or nil
 	delays    backoff.Sequence
@@ -225,10 +229,11 @@ func (p *Pool) exchange(ctx context.Context, w *worker, in Input) (core.Message,
 // A process that reads the message and crashes may not have looked at it: Node, for example, reads
 // ahead while the program connects to its database. So a second process is started without a message.
 // The start has failed only if that one crashes too. Otherwise a message that crashes every process
-// would wait forever.
+// would wait forever. Outside an outage, the message is blamed at once if the watch would be long, or
+// if a spare process has recently survived.
 func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Message, error) {
 	p.mu.Lock()
-	toleratesOutage, inOutage := p.toleratesOutage, p.down != nil
+	toleratesOutage, inOutage, nextWatch := p.toleratesOutage, p.down != nil, p.nextWatch
 	p.mu.Unlock()
 	w, err := p.newProcess(in)
 	if err != nil {
@@ -239,7 +244,7 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	if !ok || !toleratesOutage || crash.Timeout > 0 || Interrupted(err) || errors.Is(err, ErrStart) {
 		return w, out, err
 	}
-	if !inOutage && p.isSlow(w) { // watching a second process would block the subscription for too long
+	if !inOutage && (p.isSlow(w) || time.Now().Before(nextWatch)) {
 		return w, out, err
 	}
 
@@ -247,7 +252,8 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	if startErr != nil {
 		return nil, core.Message{}, startErr
 	}
-	p.watch(ctx, spare, min(p.watchFor(w.lived), longestWatch))
+	length := min(p.watchFor(w.lived), longestWatch)
+	p.watch(ctx, spare, length)
 	if spare.hasExited() {
 		spare.stop(0)
 	}
@@ -261,8 +267,11 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	}
 	p.noteStarted()
 	if inOutage { // the outage may have ended between the two starts
-		err = errRunAgain
+		return spare, core.Message{}, errRunAgain
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.nextWatch = time.Now().Add(watchSpacing * length)
 	return spare, core.Message{}, err
 }
 

@@ -101,6 +101,31 @@ func TestSlowCrashFailsItsMessageWithoutWatchingASpareProcess(t *testing.T) {
 	}
 }
 
+func TestRunOfCrashesWatchesOneSpareProcess(t *testing.T) {
+	p := provenPool(t, `next; exit 3`)
+	<-p.idle[0].exited
+	crash := func() (watched bool) {
+		t.Helper()
+		if _, err := p.Run(t.Context(), input("x")); !errors.Is(err, Status(3)) {
+			t.Fatalf("got %v, want the message to fail with status 3", err)
+		}
+		return len(p.idle) > 0 // the spare process is kept
+	}
+	began := time.Now()
+	if !crash() || p.nextWatch.Before(began.Add(watchSpacing*watchMargin)) {
+		t.Fatalf("want a watch after the first crash, and a later one no sooner than %v", watchSpacing*watchMargin)
+	}
+	p.nextWatch = time.Now().Add(time.Hour)
+	crash() // in the spare process
+	if crash() {
+		t.Error("a second spare process was watched at once")
+	}
+	p.nextWatch = time.Now()
+	if !crash() {
+		t.Error("no spare process was watched after the interval")
+	}
+}
+
 func TestPoolWithoutOutagesReportsAFailedRestart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	p := pool(t, `mkdir only || exit 1; next; reply`)
@@ -131,6 +156,7 @@ func TestOutageThatEndsJustAfterACrashFailsNoMessage(t *testing.T) {
 	p.margin = time.Millisecond
 	wantOutage(t, p, "exit status 1")
 	filetest.Write(t, "ending", "")
+	p.nextWatch = time.Now().Add(time.Hour) // it does not apply during an outage
 	p.setNextStart(0)
 	workerPID(t, p)
 }
