@@ -25,7 +25,8 @@ const (
 	watchMargin  = 250 * time.Millisecond
 	longestWatch = 30 * time.Second
 	// If a spare process survives its watch, the next watch waits for watchSpacing times as long. This
-	// limits the time that a run of bad messages spends in watches.
+	// limits the time that a run of bad messages spends in watches. If the source drops its overflow,
+	// the first watch waits as long, so that a short run spends no time in them.
 	watchSpacing = 20
 	// stoppingPoll is how often a watch checks for a shutdown.
 	stoppingPoll = 100 * time.Millisecond
@@ -45,6 +46,8 @@ type Pool struct {
 	Command *Command
 	// Stopping, if set, reports whether the service is shutting down.
 	Stopping func() bool
+	// DropsOverflow, if set, reports whether a subscription's source discards the messages that wait too long.
+	DropsOverflow func(endpoint, subscription string) bool
 	// NoOutages makes every failed start an ErrStart, for a job that must end instead of waiting.
 	NoOutages bool
 
@@ -57,6 +60,7 @@ type Pool struct {
 	// toleratesOutage means that a process has replied, so the command is known to work.
 	toleratesOutage bool
 	nextWatch       time.Time // the earliest time for another watch, except during an outage
+	crashing        bool      // a new process has crashed on a message, and none has started well since
 
 	down      error // the latest failed start of the current outage, or nil
 	delays    backoff.Sequence
@@ -230,10 +234,10 @@ func (p *Pool) exchange(ctx context.Context, w *worker, in Input) (core.Message,
 // ahead while the program connects to its database. So a second process is started without a message.
 // The start has failed only if that one crashes too. Otherwise a message that crashes every process
 // would wait forever. Outside an outage, the message is blamed at once if the watch would be long, or
-// if a spare process has recently survived.
+// is not due.
 func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Message, error) {
 	p.mu.Lock()
-	toleratesOutage, inOutage, nextWatch := p.toleratesOutage, p.down != nil, p.nextWatch
+	toleratesOutage, inOutage := p.toleratesOutage, p.down != nil
 	p.mu.Unlock()
 	w, err := p.newProcess(in)
 	if err != nil {
@@ -244,7 +248,8 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	if !ok || !toleratesOutage || crash.Timeout > 0 || Interrupted(err) || errors.Is(err, ErrStart) {
 		return w, out, err
 	}
-	if !inOutage && (p.isSlow(w) || time.Now().Before(nextWatch)) {
+	length := min(p.watchFor(w.lived), longestWatch)
+	if !inOutage && (p.isSlow(w) || !p.noteCrash(in, length)) {
 		return w, out, err
 	}
 
@@ -252,7 +257,6 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	if startErr != nil {
 		return nil, core.Message{}, startErr
 	}
-	length := min(p.watchFor(w.lived), longestWatch)
 	p.watch(ctx, spare, length)
 	if spare.hasExited() {
 		spare.stop(0)
@@ -273,6 +277,19 @@ func (p *Pool) runInNewProcess(ctx context.Context, in Input) (*worker, core.Mes
 	defer p.mu.Unlock()
 	p.nextWatch = time.Now().Add(watchSpacing * length)
 	return spare, core.Message{}, err
+}
+
+// noteCrash records that a new process has crashed on a message, and reports whether a watch of the
+// given length is due.
+func (p *Pool) noteCrash(in Input, length time.Duration) (watchDue bool) {
+	drops := p.DropsOverflow != nil && p.DropsOverflow(in.Endpoint, in.Subscription)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if drops && !p.crashing {
+		p.nextWatch = time.Now().Add(watchSpacing * length)
+	}
+	p.crashing = true
+	return !time.Now().Before(p.nextWatch)
 }
 
 // watch waits up to d for an idle process to exit. A shutdown ends the wait.
@@ -301,7 +318,8 @@ func (p *Pool) noteStarted() {
 	if p.down != nil {
 		p.mu.After(func() { p.Command.Logger.Info("command has started again", "command", p.Command.Path) })
 	}
-	p.toleratesOutage, p.down, p.slow = !p.NoOutages, nil, nil
+	p.toleratesOutage, p.crashing = !p.NoOutages, false
+	p.down, p.slow = nil, nil
 }
 
 // noteFailedStart begins or continues an outage, and returns its error. It returns err itself if the

@@ -126,6 +126,33 @@ func TestRunOfCrashesWatchesOneSpareProcess(t *testing.T) {
 	}
 }
 
+func TestSourceThatDropsOverflowWatchesOnlyInALongRunOfCrashes(t *testing.T) {
+	p := provenPool(t, `next; exit 3`)
+	p.DropsOverflow = func(_, _ string) bool { return true }
+	p.margin = waittest.Timeout
+	crash := func() {
+		t.Helper()
+		if _, err := p.Run(t.Context(), input("x")); !errors.Is(err, Status(3)) || len(p.idle) > 0 {
+			t.Fatalf("got %v and %d spare processes, want status 3 and none", err, len(p.idle))
+		}
+	}
+	<-p.idle[0].exited
+	crash()
+
+	// A reply ends the run, so its length does not count toward the next one.
+	os.Remove("down")
+	workerPID(t, p)
+	<-p.idle[0].exited
+	filetest.Write(t, "down", "")
+	p.nextWatch = time.Now()
+	crash()
+	crash()
+
+	p.nextWatch = time.Now()
+	p.Command.Args = []string{"-c", `[ -e read ] || { touch read; read -r line; }; exit 3`}
+	wantOutage(t, p, "even without a message")
+}
+
 func TestPoolWithoutOutagesReportsAFailedRestart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	p := pool(t, `mkdir only || exit 1; next; reply`)
