@@ -26,7 +26,7 @@ const (
 	longestWatch = 30 * time.Second
 	// If a spare process survives its watch, the next watch waits for watchSpacing times as long. This
 	// limits the time that a run of bad messages spends in watches. If the source drops its overflow,
-	// the first watch waits as long, so that a short run spends no time in them.
+	// the first watch waits as long, so that a short run of crashes spends no time in them.
 	watchSpacing = 20
 	// stoppingPoll is how often a watch checks for a shutdown.
 	stoppingPoll = 100 * time.Millisecond
@@ -46,7 +46,7 @@ type Pool struct {
 	Command *Command
 	// Stopping, if set, reports whether the service is shutting down.
 	Stopping func() bool
-	// DropsOverflow, if set, reports whether a subscription's source discards the messages that wait too long.
+	// DropsOverflow, if set, reports whether a subscription's source discards new messages once its queue is full.
 	DropsOverflow func(endpoint, subscription string) bool
 	// NoOutages makes every failed start an ErrStart, for a job that must end instead of waiting.
 	NoOutages bool
