@@ -55,6 +55,7 @@ type ruleSet struct {
 	afterSettle    func(context.Context, Settled)
 	onFinalFailure func(context.Context, Failure)
 	middleware     []middlewareEntry
+	lossy          bool
 
 	given     map[string]location // the source location of each rule that is set, by rule name
 	defaulted map[string]bool     // the names of the rules that come from defaults

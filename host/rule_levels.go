@@ -9,6 +9,7 @@ var contradictions = [...]struct{ a, b, fix string }{
 	{"LocalRetries", "RetryToFunc", "keep one of them: local retries publish nothing"},
 	{"KeepOrder", "RetryTo", "keep one of them: order is kept with local retries, which publish nothing"},
 	{"KeepOrder", "RetryToFunc", "keep one of them: order is kept with local retries, which publish nothing"},
+	{"KeepOrder", "AllowReordering", "keep one of them"},
 	{"DeadLetterTo", "StoreDeadLetters", "keep one of them"},
 	{"ByKey", "ByKeyFunc", "keep one of them"},
 	{"TypeHeader", "TypeField", "keep one of them"},

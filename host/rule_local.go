@@ -6,6 +6,7 @@ type localRules struct {
 	local            bool
 	prefersLocal     bool // set by WithServiceDefaults
 	keepOrder        bool
+	allowReordering  bool
 	holdOnDeadLetter bool // set by HoldOnDeadLetter
 }
 
@@ -63,6 +64,16 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 				o(s)
 			}
 		}
+		return nil
+	}}
+}
+
+// AllowReordering lets newer messages of a key overtake one that waits for a retry. The key can then
+// end on an old value, so use it only if the handler does not depend on the order. It overrides a
+// default [KeepOrder].
+func AllowReordering() Rule {
+	return Rule{"AllowReordering", caller(), func(s *ruleSet) *problem {
+		s.allowReordering = true
 		return nil
 	}}
 }

@@ -77,6 +77,13 @@ func (f *File) SnoozeOf(s *Subscription) *Snooze {
 	return snooze
 }
 
+// IsLossy reports whether lossy applies to s.
+func (f *File) IsLossy(s *Subscription) bool {
+	lossy := s.Lossy
+	f.eachDefaults(s, func(_ string, d *Defaults) { lossy = cmp.Or(lossy, d.Lossy) })
+	return lossy != nil && *lossy
+}
+
 // HasServiceDefaults reports whether service_defaults applies to s.
 func (f *File) HasServiceDefaults(s *Subscription) bool { return f.ServiceDefaults && !s.NoDefaults }
 
@@ -87,13 +94,10 @@ func (f *File) HasRetryLimit(s *Subscription) bool {
 	return limited
 }
 
-// KeepOrderOf returns the keep_order that applies to s, or nil if none does.
+// KeepOrderOf returns the keep_order that applies to s, or nil if no level sets it.
 func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	order := s.KeepOrder
 	f.eachDefaults(s, func(_ string, d *Defaults) { order = cmp.Or(order, d.KeepOrder) })
-	if order == nil || order.Off {
-		return nil
-	}
 	return order
 }
 

@@ -23,6 +23,7 @@ type Policy struct {
 	CircuitBreaker  *CircuitBreaker  `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. A source such as MQTT can drop new messages meanwhile. Use {} for the defaults."`
 
 	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: dead_letter with service_defaults, types or cloudevents, and otherwise drop." enum:"drop,retry,dead_letter,ack,fail_fast"`
+	Lossy         *bool  `json:"lossy" doc:"Allow failed messages to be discarded. The subscription then has no default attempt limit, backoff or place for dead letters, even with a journal. Default: false."`
 }
 
 // Defaults holds the values for fields that a subscription does not set.
@@ -66,7 +67,7 @@ const RetryLocal = "local"
 
 // KeepOrder keeps the order of each key through failures. It is a mapping or a boolean.
 type KeepOrder struct {
-	Off bool // set by keep_order: false, which overrides a default
+	Off bool // set by keep_order: false
 
 	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. Needs service_defaults or dead_letter: {store: true}."`
 }

@@ -22,15 +22,22 @@ func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
 	if s.RetryTo != nil {
 		rs = append(rs, retryTo(s.RetryTo))
 	}
-	// The host has no rule that turns off an inherited key or KeepOrder. So by_topic and
-	// keep_order are never passed as defaults, and are resolved for each subscription here.
+	// A file can turn off an inherited by_topic, keep_order or lossy. So these are never passed as
+	// defaults, and are resolved for each subscription here.
 	if f.IsKeyedByTopic(s) {
 		rs = append(rs, host.ByKeyFunc(func(m core.Message) string { return m.Name }))
 	}
-	if o := f.KeepOrderOf(s); o != nil && o.HoldOnDeadLetter {
+	switch order := f.KeepOrderOf(s); {
+	case order == nil:
+	case order.Off:
+		rs = append(rs, host.AllowReordering())
+	case order.HoldOnDeadLetter:
 		rs = append(rs, host.KeepOrder(host.HoldOnDeadLetter()))
-	} else if o != nil {
+	default:
 		rs = append(rs, host.KeepOrder())
+	}
+	if f.IsLossy(s) {
+		rs = append(rs, host.Lossy())
 	}
 	if s.NoDefaults {
 		rs = append(rs, host.NoDefaults())

@@ -149,6 +149,7 @@ func (c *Client) Subscribe(ctx context.Context, count int, ready func(), onMessa
 }
 
 func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error, rules ...host.Rule) error {
+	rules = append(rules, host.Lossy()) // this client has no place for dead letters
 	var opts []host.SubscriptionOption
 	if c.options != nil {
 		opts = append(opts, host.Options(c.options))

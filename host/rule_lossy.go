@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+// Lossy allows the host to discard messages that fail. Pass it to a handler, to [Endpoint.Defaults] or
+// to [WithDefaults]. A lossy subscription has only the rules that you give it, even with a journal:
+//
+//   - There is no attempt limit and no backoff. If the transport has no nack either, a failed
+//     message may not be retried at all.
+//   - A dead letter is discarded, unless you set a destination or the broker has a dead-letter queue.
+//   - An undecodable message is discarded; see [OnUndecodable].
+//   - Without a journal, a message is acked before its delayed copy is published, so a crash loses it.
+//   - A run on standard input continues after a failed line.
+//   - [ByKey] needs neither [KeepOrder] nor [AllowReordering].
+//
+// If every subscription is lossy, a journal does not bring a shutdown timeout; see [WithDrainLimit].
+func Lossy() Rule {
+	return Rule{"Lossy", caller(), func(s *ruleSet) *problem {
+		s.lossy = true
+		return nil
+	}}
+}
