@@ -45,7 +45,7 @@ subscriptions:
 		"2":  {1, true},  // the endpoint's dead_letter overrides the file's drop
 		"3":  {1, true},  // the subscription's give_up overrides the endpoint's drop
 		"4":  {1, false}, // the file's defaults drop the message
-		"65": {3, true},  // the endpoint's retry overrides the built-in drop
+		"65": {3, true},  // the endpoint's retry overrides the built-in dead_letter
 		"70": {1, true},  // the built-in dead_letter
 		"69": {3, true},  // retried, because the service sets no snooze delay
 	} {
@@ -179,7 +179,7 @@ subscriptions:
 	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
 	for _, want := range []string{
 		"add journal: {path: FILE}",
-		"discard a message: exit status 70, a failed last attempt",
+		"discard a message: exit status 65, exit status 70, a failed last attempt",
 	} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("the output lacks %q:\n%s%s", want, r.out, r.err)

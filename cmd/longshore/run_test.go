@@ -41,6 +41,9 @@ subscriptions:
 %s`, script, more)
 }
 
+// dropBadInput ends a service file, and makes exit status 65 drop the message.
+const dropBadInput = "defaults: {exec: {on_exit: {65: drop}}}\n"
+
 func TestLastLineNeedsNoNewline(t *testing.T) {
 	r := run(t, service(t, forwardingService), "[orders] one\n[orders] two\n[orders] three")
 	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["checked"]) != 3 || len(got) != 1 {
@@ -89,7 +92,7 @@ func TestSamplePipeServiceFileRuns(t *testing.T) {
 
 // Even with debug logging and a failing handler, standard output contains only message lines.
 func TestStandardOutputContainsOnlyMessages(t *testing.T) {
-	file := service(t, execService(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, ""))
+	file := service(t, execService(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, dropBadInput))
 	r := run(t, file, "[orders] one\n[orders] bad\n[orders] two\n", "--log-level", "debug")
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
@@ -181,7 +184,7 @@ drop) exit 65 ;;
 dead) exit 70 ;;
 never) exit 1 ;;
 esac`
-	file := service(t, execService(script, "    max_attempts: 3\n"))
+	file := service(t, execService(script, "    max_attempts: 3\n"+dropBadInput))
 	r := run(t, file, "[orders] ack\n[orders] retry\n[orders] other\n[orders] drop\n[orders] dead\n[orders] never\n")
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)

@@ -35,7 +35,7 @@ import (
 // The exit statuses that select an outcome, taken from sysexits.h. Status 0 acks the
 // message, and any status not listed here retries it.
 const (
-	StatusDrop       = 65 // EX_DATAERR
+	StatusBadInput   = 65 // EX_DATAERR; dead-letters the message, like StatusDeadLetter
 	StatusSnooze     = 69 // EX_UNAVAILABLE
 	StatusDeadLetter = 70 // EX_SOFTWARE
 	StatusRetry      = 75 // EX_TEMPFAIL

@@ -57,7 +57,7 @@ func TestFailedCommandReturnsAnExitError(t *testing.T) {
 		name, script string
 		want         ExitError
 	}{
-		{"drop", "exit 65", ExitError{Status: 65}},
+		{"bad input", "exit 65", ExitError{Status: 65}},
 		{"dead letter", "echo first >&2; echo 'no such order' >&2; exit 70", ExitError{Status: 70, Stderr: "no such order"}},
 		{"retry", "exit 75", ExitError{Status: 75}},
 		{"other", "exit 3", ExitError{Status: 3}},

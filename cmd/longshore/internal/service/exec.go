@@ -119,7 +119,7 @@ func exitOutcomes(f *config.File, r config.Route) map[int]string {
 	if r.Exec.Persistent {
 		return nil
 	}
-	out := map[int]string{command.StatusDrop: config.OutcomeDrop, command.StatusDeadLetter: config.OutcomeDeadLetter}
+	out := map[int]string{command.StatusBadInput: config.OutcomeDeadLetter, command.StatusDeadLetter: config.OutcomeDeadLetter}
 	if f.SnoozeOf(r.Subscription) != nil {
 		out[command.StatusSnooze] = config.OutcomeSnooze
 	}

@@ -245,6 +245,16 @@ func TestPersistentCommandOutcomes(t *testing.T) {
 	s.wantPublished(t, "dead", "dead")
 }
 
+func TestBadInputStatusDeadLettersWithoutARetry(t *testing.T) {
+	const script = `[ "$LONGSHORE_ATTEMPT" = 1 ] && exit 65; cat`
+	for onExit, dead := range map[string][]string{"": {"x"}, "on_exit: {65: drop}": nil} {
+		s := startHandler(t, hosttest.Group(), "max_attempts: 2, "+shellHandler(script, onExit), "x")
+		s.Wait()
+		s.wantPublished(t, "out")
+		s.wantPublished(t, "dead", dead...)
+	}
+}
+
 func TestSplitLinesForwardsZeroOrMoreMessages(t *testing.T) {
 	s := startHandler(t, hosttest.Group(), shellHandler("cat", "split_lines: true"), "", "a\n", "b\r\n\nc")
 	s.Wait()
@@ -385,8 +395,8 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 		"http: {url: 'http://localhost'}, max_attempts: 3":                     prefix + "HTTP 4xx, a failed last attempt; add dead_letter",
 		"http: {url: 'http://localhost', on_status: {4xx: drop}}":              "",
 		"http: {url: 'http://localhost'}, dead_letter: {to: e, name: dead}":    "",
-		"exec: {command: [cat], on_exit: {1: give_up}}":                        prefix + "exit status 1, exit status 70" + both,
-		"exec: {command: [cat], on_exit: {70: drop}}":                          "",
+		"exec: {command: [cat], on_exit: {1: give_up}}":                        prefix + "exit status 1, exit status 65, exit status 70" + both,
+		"exec: {command: [cat], on_exit: {65: drop, 70: drop}}":                "",
 		"exec: {command: [cat], persistent: true}, max_elapsed: 1h, floor: 1s": prefix + "reply dead_letter, a failed last attempt; add dead_letter",
 	} {
 		b := hosttest.NewBroker()

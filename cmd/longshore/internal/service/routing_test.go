@@ -57,7 +57,7 @@ func TestUnknownTypesCanBeIgnored(t *testing.T) {
 func TestEachTypeHasItsOwnOutcomes(t *testing.T) {
 	s := startHandler(t, hosttest.Group(), fmt.Sprintf(`max_attempts: 2, type_header: t, types: {
   a: {http: {url: %q}}, b: {http: {url: %[1]q, on_status: {409: ack}}}, c: {http: {url: %[1]q, on_status: {409: retry}}},
-  d: {exec: [sh, -c, exit 65]}, e: {exec: {command: [sh, -c, exit 65], on_exit: {65: dead_letter}}}}`, statusServer(t, "")))
+  d: {exec: {command: [sh, -c, exit 65], on_exit: {65: drop}}}, e: {exec: [sh, -c, exit 65]}}`, statusServer(t, "")))
 	for _, name := range strings.Fields("a b c d e") {
 		s.deliver("409", "t", name)
 	}
@@ -116,7 +116,7 @@ subscriptions:
 		"    Window.b: {exec: ./absent}":                        `service.yaml:8:22: subscription in of endpoint e: types["Window.b"].exec.command: `,
 		"    b: {http: {url: nowhere}}":                         `service.yaml:8:16: subscription in of endpoint e: types["b"].http.url: invalid URL`,
 		"    b.*: {exec: cat}":                                  `service.yaml:8:5: subscriptions[0].types["b.*"]: wildcards`,
-		"    b): {exec: {command: cat, on_exit: {3: give_up}}}": `discard a message: exit status 70, exit status 3 for "b)", an undecodable message`,
+		"    b): {exec: {command: cat, on_exit: {3: give_up}}}": `discard a message: exit status 65, exit status 70, exit status 3 for "b)", an undecodable message`,
 	} {
 		f, b := load(t, routed+more), hosttest.NewBroker()
 		b.Source("in", hosttest.Group())
