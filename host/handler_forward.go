@@ -28,6 +28,9 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 	payloads := [][]byte{received.Payload}
 	if e.hasReplaced {
 		payloads = e.replaced
+		if !received.IsNull() { // a stale header must not turn an empty replacement into a tombstone
+			received.Headers = withoutNullHeaders(received.Headers)
+		}
 	}
 	headers, optional := received.Headers, core.Headers(nil)
 	if e.newHeaders != nil {
@@ -54,6 +57,9 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 		if len(payloads) > 1 {
 			m.Headers = withNumberedEventID(withNumberedID(headers, i+1), i+1)
 		}
+		if e.hasReplaced && len(payload) > 0 {
+			m.Headers = withoutNullHeaders(m.Headers)
+		}
 		addOptional(&m, om.served.declared.Forward.Caps, optional)
 		if e.rewritesEvent() {
 			var err error
@@ -77,6 +83,14 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 // be unchanged and go to the same endpoint, because no other endpoint can look up the schema.
 func (om *outcomeMapper) forwardsSchema(e *envelope, to core.Destination) bool {
 	return !e.hasReplaced && !e.content.isStructured() && om.served.schemaSource.isAt(to.Endpoint)
+}
+
+// headerPulsarNull is the Pulsar transport's synonym for [core.NullHeader]. Its tombstones have both.
+const headerPulsarNull = "pulsar-null-value"
+
+// withoutNullHeaders returns hs without the headers that make an empty message a tombstone.
+func withoutNullHeaders(hs core.Headers) core.Headers {
+	return hs.Without(core.NullHeader, headerPulsarNull)
 }
 
 // withNumberedID appends "/n" to the ID header. If one delivery forwards several

@@ -79,6 +79,9 @@ func (m *Message[T]) Snoozes() int { return int(m.e.snoozes) }
 // Replace sets the payload that [Forward] publishes if the handler returns nil.
 // Retries and dead letters keep the original payload. payload must not change until
 // the publish is confirmed, so do not pass a buffer that the handler reuses.
+//
+// If the message is a tombstone, an empty payload forwards a tombstone. Any other
+// payload is forwarded without [core.NullHeader].
 func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }
 
 // ReplaceAll is like [Message.Replace], but [Forward] publishes one message per payload, in

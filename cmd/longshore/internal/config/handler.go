@@ -29,7 +29,7 @@ type Exec struct {
 	Persistent  bool     `json:"persistent" doc:"Keep the command running, and exchange one line of JSON in each direction per message."`
 	Timeout     Duration `json:"timeout" doc:"Kill the command and its children after this long and retry the message. Default: 30s." min:"1ms"`
 	TrimNewline bool     `json:"trim_newline" doc:"Remove one trailing newline from the command's output. Requires forward or reply."`
-	SplitLines  bool     `json:"split_lines" doc:"Forward each non-empty line of the command's output as its own message. The limit is 65,536 lines. If one publish fails, the retry repeats them all. Requires forward."`
+	SplitLines  bool     `json:"split_lines" doc:"Forward each non-empty line of the command's output as its own message. A tombstone without such lines is forwarded as a tombstone. The limit is 65,536 lines. If one publish fails, the retry repeats them all. Requires forward."`
 
 	OnExit map[string]string `json:"on_exit" doc:"Outcomes by exit status, overriding the built-in mapping." like:"^([1-9]|[1-9][0-9]|1[0-9][0-9]|2[0-4][0-9]|25[0-5])$" as:"an exit status from 1 to 255" enum:"retry,drop,dead_letter,give_up,snooze,fail_fast"`
 }

@@ -3,11 +3,9 @@
 package service
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -19,13 +17,9 @@ import (
 	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
-const (
-	// commandSignalLag is how long to wait for this process's shutdown signal after a
-	// command dies from one. A signal sent to both can reach the command first.
-	commandSignalLag = time.Second
-	// maxOutputLines bounds the publishes that one message keeps in memory.
-	maxOutputLines = 65_536
-)
+// commandSignalLag is how long to wait for this process's shutdown signal after a
+// command dies from one. A signal sent to both can reach the command first.
+const commandSignalLag = time.Second
 
 type execHandler struct {
 	run          func(context.Context, command.Input) (core.Message, error)
@@ -68,20 +62,10 @@ func (e *execHandler) handle(ctx context.Context, m *host.Message[core.Message],
 		Endpoint: m.Endpoint(), Subscription: m.Subscription(), Attempt: m.Attempt(), Message: m.Value, Type: m.Type(),
 		MessageID: messageID(m), Trace: traceContext(ctx, e.tracer, m),
 	})
-	to.ReplaceHeaders(out.Headers...)
-	switch {
-	case err != nil:
+	if err != nil {
 		return e.handleFailure(m, began, err)
-	case e.config.Persistent && out.Payload == nil:
-		to.ReplaceAll()
-	case e.config.SplitLines:
-		return forwardLines(to, out.Payload)
-	case e.config.TrimNewline:
-		to.Replace(trimNewline(out.Payload))
-	default:
-		to.Replace(out.Payload)
 	}
-	return nil
+	return writeOutput(to, config.Handler{Exec: e.config}, m.Value, out)
 }
 
 // messageID returns the ID that the log and longshore find use. Message.ID differs from it for an edited
@@ -142,26 +126,4 @@ func execRules(exits map[int]string) []errorRule {
 		}
 	}
 	return rs
-}
-
-func forwardLines(to output, out []byte) error {
-	var lines [][]byte
-	for line := range bytes.Lines(out) {
-		line = trimNewline(line)
-		if len(line) > 0 {
-			lines = append(lines, line)
-		}
-		if len(lines) > maxOutputLines {
-			return fmt.Errorf("command output exceeds the split_lines limit of %d lines", maxOutputLines)
-		}
-	}
-	to.ReplaceAll(lines...)
-	return nil
-}
-
-func trimNewline(b []byte) []byte {
-	if line, ok := bytes.CutSuffix(b, []byte("\n")); ok {
-		return bytes.TrimSuffix(line, []byte("\r"))
-	}
-	return b
 }

@@ -100,12 +100,7 @@ func newHTTPHandler(f *config.File, r config.Route, o Options, failures failureP
 			return cmp.Or(failures.snoozeIfShuttingDown(m, began, serverSignalLag, err), host.Retry(err))
 		case err != nil:
 			return host.Retry(err)
-		case out.Payload == nil:
-			to.ReplaceAll()
-		default:
-			to.Replace(out.Payload)
 		}
-		to.ReplaceHeaders(out.Headers...)
-		return nil
+		return writeOutput(to, r.Handler, m.Value, out)
 	}, nil
 }

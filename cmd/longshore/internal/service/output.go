@@ -3,19 +3,24 @@
 package service
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
+
+// maxOutputLines bounds the publishes that one message keeps in memory.
+const maxOutputLines = 65_536
 
 // handler passes a message to a command or a server, and writes the result to an output.
 type handler func(ctx context.Context, m *host.Message[core.Message], to output) error
 
 // output takes a handler's result. It is the [host.Message] itself, or a reply.
 type output interface {
-	Replace(payload []byte)
 	ReplaceAll(payloads ...[]byte)
 	ReplaceHeaders(headers ...core.Header)
 }
@@ -39,12 +44,73 @@ func (h handler) reply(ctx context.Context, m *host.Message[core.Message]) (core
 // replyOutput builds a reply. Without any output the reply is empty, because the requester still waits for one.
 type replyOutput core.Message
 
-func (r *replyOutput) Replace(payload []byte) { r.Payload = payload }
-
 // ReplaceAll gets at most one payload, since a service file cannot combine reply with split_lines.
 func (r *replyOutput) ReplaceAll(payloads ...[]byte) { r.Payload = slices.Concat(payloads...) }
 
 // ReplaceHeaders leaves out the headers that the handler removes, since a reply inherits none.
 func (r *replyOutput) ReplaceHeaders(headers ...core.Header) {
 	r.Headers = slices.DeleteFunc(headers, func(h core.Header) bool { return h.Value == nil })
+}
+
+// writeOutput decides which messages result from out, the output of handler h for the message in.
+// The host then decides which of them are tombstones; see [host.Message.Replace].
+func writeOutput(to output, h config.Handler, in, out core.Message) error {
+	to.ReplaceHeaders(out.Headers...)
+	if forwardsNothing(h, out) {
+		to.ReplaceAll()
+		return nil
+	}
+	payloads, err := outputPayloads(h, out.Payload)
+	if err != nil {
+		return err
+	}
+	if len(payloads) == 0 && in.IsNull() {
+		// Without the tombstone, the destination would keep the deleted value.
+		payloads = [][]byte{nil}
+	}
+	to.ReplaceAll(payloads...)
+	return nil
+}
+
+// forwardsNothing reports whether a handler chose to have no output, as opposed to empty output.
+func forwardsNothing(h config.Handler, out core.Message) bool {
+	if h.HTTP != nil || h.Exec.Persistent {
+		return out.Payload == nil // status 204, or a reply without a payload
+	}
+	return false
+}
+
+// outputPayloads converts a handler's output to payloads. An empty response body yields none, and so
+// do empty lines under split_lines.
+func outputPayloads(h config.Handler, out []byte) ([][]byte, error) {
+	switch {
+	case h.HTTP != nil && len(out) == 0:
+		return nil, nil
+	case h.Exec != nil && h.Exec.SplitLines:
+		return splitLines(out)
+	case h.Exec != nil && h.Exec.TrimNewline:
+		out = trimNewline(out)
+	}
+	return [][]byte{out}, nil
+}
+
+func splitLines(out []byte) ([][]byte, error) {
+	var lines [][]byte
+	for line := range bytes.Lines(out) {
+		line = trimNewline(line)
+		if len(line) > 0 {
+			lines = append(lines, line)
+		}
+		if len(lines) > maxOutputLines {
+			return nil, fmt.Errorf("command output exceeds the split_lines limit of %d lines", maxOutputLines)
+		}
+	}
+	return lines, nil
+}
+
+func trimNewline(b []byte) []byte {
+	if line, ok := bytes.CutSuffix(b, []byte("\n")); ok {
+		return bytes.TrimSuffix(line, []byte("\r"))
+	}
+	return b
 }

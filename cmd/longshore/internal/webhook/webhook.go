@@ -126,7 +126,7 @@ func (c *Client) readToken() (string, error) {
 func (c *Client) Close() { c.conns.value.close() }
 
 // Post sends a message and returns the response's body and message headers. The payload is
-// nil if the body is empty or not wanted. An unsuccessful status is a [*StatusError].
+// nil only if the status is 204 or the body is not wanted. An unsuccessful status is a [*StatusError].
 func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
@@ -149,8 +149,10 @@ func (c *Client) Post(ctx context.Context, in Input) (core.Message, error) {
 		return core.Message{}, c.requestError(ctx, err)
 	case len(body) > maxPayload:
 		return core.Message{}, fmt.Errorf("post to %s: the response exceeds the payload limit of %d bytes", c.template.URL.Host, maxPayload)
-	case len(body) == 0:
+	case resp.StatusCode == http.StatusNoContent:
 		body = nil
+	case len(body) == 0:
+		body = []byte{}
 	}
 	out := core.Message{Headers: responseHeaders(resp.Header, body), Payload: body}
 	if in.IsEvent {

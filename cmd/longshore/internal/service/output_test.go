@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+// forwarded passes one message to a handler, and returns the forwarded payloads. A payload has the
+// prefix "null:" if its message has [core.NullHeader].
+func forwarded(t *testing.T, handler string, in hosttest.Message) []string {
+	t.Helper()
+	s := startHandler(t, hosttest.Group(), handler)
+	s.broker.Deliver("in", in)
+	s.Wait()
+	s.wantPublished(t, "dead")
+	var payloads []string
+	for _, m := range s.broker.Published("out") {
+		payload := string(m.Payload)
+		if m.Headers.Has(core.NullHeader) {
+			payload = "null:" + payload
+		}
+		payloads = append(payloads, payload)
+	}
+	return payloads
+}
+
+func httpHandler(t *testing.T, status int, body string) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		io.WriteString(w, body)
+	}))
+	t.Cleanup(server.Close)
+	return fmt.Sprintf("http: {url: %q}", server.URL)
+}
+
+func TestOnlyEmptyOutputForATombstoneIsATombstone(t *testing.T) {
+	const splitWorker = `read -r line; echo "${line%%,*},\"payload\":\"\"}"`
+	tombstone := []string{"null:"}
+	for _, tt := range []struct {
+		name, handler string
+		want          []string
+	}{
+		{"command without output", shellHandler("cat", ""), tombstone},
+		{"command with output", shellHandler("printf a", ""), []string{"a"}},
+		{"command with a newline", shellHandler("echo", ""), []string{"\n"}},
+		{"command that drops", shellHandler("exit 3", "on_exit: {3: drop}"), nil},
+		{"trim_newline with a newline", shellHandler("echo", "trim_newline: true"), tombstone},
+		{"trim_newline with a line", shellHandler("echo a", "trim_newline: true"), []string{"a"}},
+		{"split_lines without output", shellHandler("cat", "split_lines: true"), tombstone},
+		{"split_lines with empty lines", shellHandler("echo; echo", "split_lines: true"), tombstone},
+		{"split_lines with lines", shellHandler("echo a; echo; echo b", "split_lines: true"), []string{"a", "b"}},
+		{"worker with an empty payload", workerHandler(`*) reply ',"payload":""';;`), tombstone},
+		{"worker with split_lines", shellHandler(splitWorker, "persistent: true, split_lines: true"), tombstone},
+		{"worker with a payload", workerHandler(`*) reply ',"payload":"a"';;`), []string{"a"}},
+		{"worker that echoes the header", workerHandler(`*) reply ',"payload":"a","headers":{"null-value":"true"}';;`), []string{"a"}},
+		{"worker without a payload", workerHandler(`*) reply;;`), nil},
+		{"worker that drops", workerHandler(`*) reply ',"outcome":"drop"';;`), nil},
+		{"HTTP 200 without a body", httpHandler(t, http.StatusOK, ""), tombstone},
+		{"HTTP 200 with a body", httpHandler(t, http.StatusOK, "a"), []string{"a"}},
+		{"HTTP 204", httpHandler(t, http.StatusNoContent, ""), nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := forwarded(t, tt.handler, hosttest.Text("").With(core.NullHeader, "true"))
+			if diff := cmp.Diff(got, tt.want); diff != "" {
+				t.Errorf("forwarded (-got +want):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestEmptyResponseToAValueForwardsNothing(t *testing.T) {
+	for _, payload := range []string{"x", ""} {
+		if got := forwarded(t, httpHandler(t, http.StatusOK, ""), hosttest.Text(payload)); got != nil {
+			t.Errorf("%q: got %q, want nothing", payload, got)
+		}
+	}
+}
