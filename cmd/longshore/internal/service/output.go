@@ -56,7 +56,7 @@ func (r *replyOutput) ReplaceHeaders(headers ...core.Header) {
 // The host then decides which of them are tombstones; see [host.Message.Replace].
 func writeOutput(to output, h config.Handler, in, out core.Message) error {
 	to.ReplaceHeaders(out.Headers...)
-	if forwardsNothing(h, out) {
+	if forwardsNothing(h, in, out) {
 		to.ReplaceAll()
 		return nil
 	}
@@ -73,11 +73,13 @@ func writeOutput(to output, h config.Handler, in, out core.Message) error {
 }
 
 // forwardsNothing reports whether a handler chose to have no output, as opposed to empty output.
-func forwardsNothing(h config.Handler, out core.Message) bool {
+func forwardsNothing(h config.Handler, in, out core.Message) bool {
 	if h.HTTP != nil || h.Exec.Persistent {
 		return out.Payload == nil // status 204, or a reply without a payload
 	}
-	return false
+	// A filter such as jq prints nothing to reject a message. Forwarding an empty one would erase a
+	// retained MQTT value. If the input was empty too, the command may just have passed it on.
+	return len(out.Payload) == 0 && len(out.Headers) == 0 && len(in.Payload) > 0
 }
 
 // outputPayloads converts a handler's output to payloads. An empty response body yields none, and so

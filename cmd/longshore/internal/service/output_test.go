@@ -5,13 +5,16 @@ package service
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
@@ -84,4 +87,37 @@ func TestEmptyResponseToAValueForwardsNothing(t *testing.T) {
 			t.Errorf("%q: got %q, want nothing", payload, got)
 		}
 	}
+}
+
+func TestSilentCommandForwardsNothing(t *testing.T) {
+	const setHeader = `echo 'null-value: true' >>"$LONGSHORE_OUTPUT_HEADERS"`
+	for _, tt := range []struct {
+		name, handler, input string
+		want                 []string
+	}{
+		{"no output", shellHandler("true", ""), "x", nil},
+		{"no output to trim", shellHandler("true", "trim_newline: true"), "x", nil},
+		{"trimmed newline", shellHandler("echo", "trim_newline: true"), "x", []string{""}},
+		{"only a header", shellHandler(setHeader, ""), "x", []string{"null:"}},
+		{"empty input", shellHandler("cat", ""), "", []string{""}},
+		{"worker with an empty payload", workerHandler(`*) reply ',"payload":""';;`), "x", []string{""}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := forwarded(t, tt.handler, hosttest.Text(tt.input))
+			if diff := cmp.Diff(got, tt.want); diff != "" {
+				t.Errorf("forwarded (-got +want):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestSilentCommandRepliesWithAnEmptyMessage(t *testing.T) {
+	f := load(t, "endpoints: {e: {transport: mqtt}}\n"+
+		"subscriptions: [{from: e, name: in, reply: true, dead_letter: {to: e, name: dead}, exec: [sh, -c, exit]}]")
+	b := hosttest.NewBroker(hosttest.WaitLimit(time.Minute))
+	h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
+	s := handlerService{hosttest.Start(t, h, b), b, h}
+	s.deliver("ping", "reply-to", "mine")
+	s.Wait()
+	s.wantPublished(t, "mine", "")
 }
