@@ -55,7 +55,7 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expect(t, 0, "Created service.yaml", "init")
 	expect(t, 2, "choose another name", "init")
-	out := expect(t, 0, "retries.db will be created", "doctor", "service.yaml")
+	out := expect(t, 0, "service.yaml.db will be created", "doctor", "service.yaml")
 	if files, _ := os.ReadDir("."); len(files) != 1 || strings.Contains(out, "warn") {
 		t.Errorf("doctor created files or warned: %v\n%s", files, out)
 	}

@@ -8,6 +8,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +20,10 @@ import (
 )
 
 //go:embed init.yaml
-var initialService []byte
+var initialService string
+
+// initialJournal is the journal's path as it appears in init.yaml.
+const initialJournal = `"service.yaml.db"`
 
 const initNextSteps = `Created %[1]s. Check it and start it:
 
@@ -33,7 +41,8 @@ func (a *App) initCommand() *cobra.Command {
 		Use:   "init [FILE]",
 		Short: "Create a service file",
 		Long: `Create a working service file with retries, a journal and dead letters. It needs
-the file transport and no broker. FILE defaults to service.yaml and must not exist.`,
+the file transport and no broker. FILE defaults to service.yaml and must not exist.
+The journal is named after FILE, as in service.yaml.db.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := "service.yaml"
@@ -47,7 +56,7 @@ the file transport and no broker. FILE defaults to service.yaml and must not exi
 			if err != nil {
 				return fmt.Errorf("create service file: %w; use an existing, writable directory", err)
 			}
-			_, err = f.Write(initialService)
+			_, err = f.WriteString(strings.Replace(initialService, initialJournal, strconv.Quote(journalFileFor(path)), 1))
 			if err = errors.Join(err, f.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}
@@ -55,4 +64,23 @@ the file transport and no broker. FILE defaults to service.yaml and must not exi
 			return err
 		},
 	}
+}
+
+// journalFileFor returns the name of the journal for the service file at path. It keeps the file's
+// extension, so that a.yaml and a.yml get different journals. It percent-encodes special characters,
+// which a service file could read as a variable or a database address.
+func journalFileFor(path string) string {
+	var name strings.Builder
+	for rest := filepath.Base(path); rest != ""; {
+		r, size := utf8.DecodeRuneInString(rest)
+		if unicode.In(r, unicode.Letter, unicode.Mark, unicode.Digit) || strings.ContainsRune("._-", r) {
+			name.WriteRune(r)
+		} else {
+			for _, b := range []byte(rest[:size]) {
+				fmt.Fprintf(&name, "%%%02X", b)
+			}
+		}
+		rest = rest[size:]
+	}
+	return name.String() + ".db"
 }

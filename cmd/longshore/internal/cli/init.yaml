@@ -4,7 +4,7 @@ service_defaults: true
 
 # The journal holds dead letters and some retries, so keep it across restarts.
 # Paths are relative to the working directory.
-journal: {path: retries.db}
+journal: {path: "service.yaml.db"}
 
 # Stream files need no broker. `longshore plugin list` shows the other transports.
 endpoints:
