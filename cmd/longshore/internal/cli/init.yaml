@@ -1,7 +1,5 @@
-# Retry a failed message for about eight minutes, then keep it as a dead letter.
-# `longshore dlq` lists and replays dead letters.
-service_defaults: true
-
+# With a journal, a failed message is retried for about eight minutes, then kept
+# as a dead letter. `longshore dlq` lists and replays dead letters.
 # The journal holds dead letters and some retries, so keep it across restarts.
 # Paths are relative to the working directory.
 journal: {path: "service.yaml.db"}
