@@ -24,8 +24,8 @@ import (
 // the race detector.
 const Timeout = 6 * time.Minute
 
-// Service is a host under test. Create it with New, add endpoints and handlers, run it
-// with Launch or Start, and end it with Stop or Wait.
+// Service is a host under test. Create it with New or NewLossless, add endpoints and handlers,
+// run it with Launch or Start, and end it with Stop or Wait.
 type Service struct {
 	*host.Host
 	Log        *logtest.Log
@@ -40,9 +40,16 @@ type Service struct {
 	err     error         // Run's result; valid once done is closed
 }
 
-// New returns a service that logs to its Log. Its timeouts are long, because processes
-// start late and pause on a busy machine.
+// New is like [NewLossless], but its subscriptions are [host.Lossy]. They have only the rules that the
+// test gives them, even with a journal. opts must not include [host.WithDefaults].
 func New(t *testing.T, opts ...host.Option) *Service {
+	t.Helper()
+	return NewLossless(t, append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+}
+
+// NewLossless returns a service that has the host's default rules and logs to its Log. Its timeouts
+// are long, because processes start late and pause on a busy machine.
+func NewLossless(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
 	log := &logtest.Log{}
 	defaults := []host.Option{
