@@ -126,10 +126,11 @@ func RetryOnceAfter(delay time.Duration) host.Handler[[]byte] {
 	}
 }
 
+// ServeOrders starts a host with the lossy subscription "orders". opts may include host.WithDefaults.
 func ServeOrders(t *testing.T, q *Queues, h host.Handler[[]byte], opts ...host.Option) *Service {
 	t.Helper()
-	s := NewService(opts...)
-	host.Handle(Attach(s.Host, "in", q).Subscription("orders"), h)
+	s := NewLosslessService(opts...)
+	host.Handle(Attach(s.Host, "in", q).Subscription("orders"), h, host.Lossy())
 	s.Launch(t)
 	synctest.Wait()
 	return s

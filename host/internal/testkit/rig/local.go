@@ -32,6 +32,8 @@ type Local struct {
 	Sub    *host.Subscription
 	Began  time.Time
 
+	Lossless bool // makes Declare use NewLosslessService instead of NewService
+
 	Mu   sync.Mutex
 	Runs []string
 }
@@ -44,7 +46,11 @@ func (r *Local) Declare() *host.Subscription {
 	} else if r.Store != nil {
 		opts = append(opts, host.WithJournal(r.Store.J))
 	}
-	r.Service = NewService(opts...)
+	if r.Lossless {
+		r.Service = NewLosslessService(opts...)
+	} else {
+		r.Service = NewService(opts...)
+	}
 	r.In = r.Endpoint("in", r.Broker.Plugin(r.Source), nil)
 	r.Sub = r.In.Subscription("orders", r.Window...)
 	return r.Sub

@@ -176,8 +176,14 @@ func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string)
 	}
 }
 
-// NewService returns a host that logs to a logtest.Log.
+// NewService is like [NewLosslessService], but makes every subscription lossy, so that it has only the
+// rules that the test gives it. opts must not include host.WithDefaults.
 func NewService(opts ...host.Option) *Service {
+	return NewLosslessService(append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+}
+
+// NewLosslessService returns a host that has the defaults of host.New, and logs to a logtest.Log.
+func NewLosslessService(opts ...host.Option) *Service {
 	s := &Service{Log: &logtest.Log{}, Done: make(chan error, 1)}
 	s.Host = host.New(append([]host.Option{host.WithLogger(s.Log.Logger())}, opts...)...)
 	return s
