@@ -123,6 +123,23 @@ func TestJSONHandlersAllocateOnlyWhatEncodingJSONDoes(t *testing.T) {
 	}
 }
 
+// A struct that picks an optional field is empty for most messages, so that case must be cheap too.
+func TestEmptyValuesAllocateOnlyWhatEncodingJSONDoes(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the race detector makes sync.Pool drop items at random")
+	}
+	for _, payload := range []string{`{"order":1,"customer":{"name":"Ada"}}`, `{"order":1,"paid":false}`, `{}`} {
+		r := plain[bill](func(context.Context, *Message[bill]) error { return nil })
+		d := billDelivery()
+		d.Message.Payload = []byte(payload)
+		into := new(bill)
+		alone := testing.AllocsPerRun(1000, func() { json.Unmarshal(d.Message.Payload, into) })
+		if got := testing.AllocsPerRun(1000, func() { r.handle(t.Context(), d) }); got != alone {
+			t.Errorf("%s: %v allocations a delivery, encoding/json alone has %v", payload, got, alone)
+		}
+	}
+}
+
 // BenchmarkHandleJSON is BenchmarkHandle with JSON decoding.
 func BenchmarkHandleJSON(b *testing.B) {
 	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), billDelivery(), b.Context()

@@ -5,6 +5,7 @@ package host
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"maps"
 	"reflect"
@@ -18,26 +19,38 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
-// maxLoggedMembers limits the JSON member names in the warning. A few are enough to recognize an envelope.
-const maxLoggedMembers = 12
+const (
+	// maxLoggedMembers limits the JSON member names in the warning. A few are enough to recognize an envelope.
+	maxLoggedMembers = 12
+	// maxEnvelopes limits how deep the search for a value goes, because each level reads its bytes again.
+	maxEnvelopes = 4
+)
 
-// unmatchedWatch warns once if a struct is decoded from a JSON object that has none of its fields.
-// A JSON decoder accepts such an object, but it usually means that the value is inside an envelope.
+// unmatchedWatch examines JSON that was decoded to an empty value. A JSON decoder accepts null, and
+// an object that has none of a struct's fields. Such an object is undecodable if the fields are in
+// a nested object. Otherwise it gets one warning, because the struct's fields may all be optional.
 type unmatchedWatch struct {
 	log     *slog.Logger
-	indexes []int    // the indexes of the struct fields that a decoder can set
-	names   []string // the JSON member names that match a field
+	indexes []int    // the indexes of the struct fields that a decoder can set; empty for a scalar
+	names   [][]byte // the JSON member names that match a field
+	fields  int      // the number of JSON fields; a protobuf field has two names
 	warned  atomic.Bool
 }
 
-// newUnmatchedWatch returns nil unless t is a struct, or a pointer to one, that is decoded field by field.
+// newUnmatchedWatch returns nil unless t is a scalar, a struct that is decoded field by field, or a
+// pointer to either. Slices and maps are not examined, because Go encodes their nil values as null.
 func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedWatch {
 	w := &unmatchedWatch{log: log.With("go_type", t.String())}
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if t.Kind() != reflect.Struct || t == reflect.TypeFor[core.Message]() || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+	switch k := t.Kind(); {
+	case k == reflect.Slice, k == reflect.Map, k == reflect.Interface:
 		return nil
+	case t == reflect.TypeFor[core.Message](), reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+		return nil
+	case k != reflect.Struct:
+		return w
 	}
 	for i := range t.NumField() {
 		if f := t.Field(i); f.IsExported() || f.Anonymous {
@@ -47,31 +60,36 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 	switch m, isProtobuf := reflect.New(t).Interface().(proto.Message); {
 	case !isProtobuf:
 		for _, f := range jsonFields(t) {
-			w.names = append(w.names, f.name)
+			w.names = append(w.names, []byte(f.name))
 		}
+		w.fields = len(w.names)
 	case cs.fetchSchemas() && len(w.indexes) > 0:
 		// Only a codec with schemas needs the check, because plain protobuf decoding rejects unknown members.
 		// A dynamic message is skipped, because it has no exported fields.
 		fields := m.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
-			w.names = append(w.names, fields.Get(i).JSONName(), fields.Get(i).TextName())
+			w.names = append(w.names, []byte(fields.Get(i).JSONName()), []byte(fields.Get(i).TextName()))
 		}
+		w.fields = fields.Len()
 	}
-	if len(w.names) == 0 {
+	if w.fields == 0 {
 		return nil
 	}
 	return w
 }
 
-// suspects reports whether a decoded value is empty and the warning has not been logged yet. It runs
-// for every message, so it must be fast. w may be nil.
+// suspects reports whether a decoded value is empty. It runs for every message, so it must be fast.
+// w may be nil.
 func (w *unmatchedWatch) suspects(pointer any) bool {
-	if w == nil || w.warned.Load() {
+	if w == nil {
 		return false
 	}
 	v := reflect.Indirect(reflect.ValueOf(pointer).Elem())
-	if !v.IsValid() { // the payload was a JSON null
-		return false
+	if !v.IsValid() { // a nil pointer
+		return true
+	}
+	if len(w.indexes) == 0 {
+		return v.IsZero()
 	}
 	for _, i := range w.indexes {
 		if !v.Field(i).IsZero() {
@@ -81,22 +99,33 @@ func (w *unmatchedWatch) suspects(pointer any) bool {
 	return true
 }
 
-// check logs the warning if text is a JSON object with members, none of which matches a field.
-func (w *unmatchedWatch) check(text []byte, typeName string) {
-	// Most empty values are legitimate, as in {"count":0}. Check the first name to avoid parsing them again.
-	if rest, ok := bytes.CutPrefix(text, []byte(`{"`)); ok {
-		if first, _, _ := bytes.Cut(rest, []byte(`"`)); w.matches(string(first)) {
-			return
-		}
+// check returns an error if text is a JSON object in which only a nested object has the fields. It
+// logs the warning for any other object with members, none of which matches a field.
+//
+// Most empty values are legitimate, as in {"count":0}, so check does not allocate for them.
+func (w *unmatchedWatch) check(text []byte, typeName string) error {
+	if w.fields == 0 {
+		return nil
+	}
+	found := w.search(text, 0)
+	if found.matched > 0 || found.members == 0 || found.path == "" && w.warned.Load() {
+		return nil
 	}
 	var object map[string]json.RawMessage
-	if json.Unmarshal(text, &object) != nil || len(object) == 0 {
-		return
+	if json.Unmarshal(text, &object) != nil {
+		return nil //nolint:nilerr // the payload is in another format, which its codec has accepted
 	}
-	members := slices.Sorted(maps.Keys(object))
-	if slices.ContainsFunc(members, w.matches) || w.warned.Swap(true) {
-		return
+	if found.path != "" {
+		return fmt.Errorf("decode JSON payload of %d bytes: the fields of the handler's type are inside the member %q; decode a struct with a field for that member",
+			len(text), errtext.OneLine(found.path, errtext.Short))
 	}
+	if !w.warned.Swap(true) {
+		w.warn(slices.Sorted(maps.Keys(object)), typeName)
+	}
+	return nil
+}
+
+func (w *unmatchedWatch) warn(members []string, typeName string) {
 	log := w.log
 	if typeName != "" {
 		log = log.With("type", errtext.OneLine(typeName, errtext.Short))
@@ -106,6 +135,82 @@ func (w *unmatchedWatch) check(text []byte, typeName string) {
 		"fix", "if the value is in an envelope, decode a struct with a field for that member, such as Payload or Message; otherwise correct the json tags")
 }
 
-func (w *unmatchedWatch) matches(member string) bool {
-	return slices.ContainsFunc(w.names, func(name string) bool { return strings.EqualFold(name, member) })
+// objectMatch describes how a JSON object fits a struct.
+type objectMatch struct {
+	members int    // the number of members
+	matched int    // the number of members that match a field
+	path    string // the member names, joined with dots, that lead to a nested object with the fields
+}
+
+// search compares a JSON object with the fields. depth is the number of objects around it. At depth
+// 0 it stops at the first match. Text that is not an object has no members.
+//
+// A nested object has the fields if it has all of them, or some of them and nothing else. One name
+// in common with an unrelated object, such as "id", is not enough. Arrays are not searched, because
+// they hold a value's parts more often than the value.
+func (w *unmatchedWatch) search(text []byte, depth int) (found objectMatch) {
+	rest, isObject := bytes.CutPrefix(bytes.TrimSpace(text), []byte("{"))
+	for isObject && len(rest) > 0 {
+		var name, value []byte
+		name, value, rest = cutJSONMember(rest)
+		if name == nil {
+			break
+		}
+		found.members++
+		switch {
+		case w.matches(name):
+			found.matched++
+			if depth == 0 {
+				return found
+			}
+		case found.path == "" && depth < maxEnvelopes:
+			inner := w.search(value, depth+1)
+			if inner.matched > 0 && inner.matched >= min(w.fields, inner.members) {
+				found.path = string(name)
+			} else if inner.path != "" {
+				found.path = string(name) + "." + inner.path
+			}
+		}
+	}
+	return found
+}
+
+func (w *unmatchedWatch) matches(member []byte) bool {
+	return slices.ContainsFunc(w.names, func(name []byte) bool { return bytes.EqualFold(name, member) })
+}
+
+// cutJSONMember returns the first member of text, which follows an object's opening brace or one of
+// its commas. name is nil if there is none. Unlike encoding/json, it neither validates nor copies.
+func cutJSONMember(text []byte) (name, value, rest []byte) {
+	start, depth := 0, 0
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case c == ':' && name == nil:
+			name = unquoteJSON(bytes.TrimSpace(text[:i]))
+			start = i + 1
+		case c == '{', c == '[':
+			depth++
+		case depth == 0 && (c == ',' || c == '}'):
+			return name, text[start:i], text[i+1:]
+		case c == '}', c == ']':
+			depth--
+		}
+	}
+	return nil, nil, nil
+}
+
+// unquoteJSON returns the content of a JSON string. It allocates only if the string has escapes.
+func unquoteJSON(quoted []byte) []byte {
+	if len(quoted) >= 2 && bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
+	}
+	var s string
+	_ = json.Unmarshal(quoted, &s) // an invalid name matches no field
+	return []byte(s)
 }

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-var errNull = errors.New("the message has no value: it is a tombstone or an event without data; add the AllowNull rule to handle it")
+var errNull = errors.New("the message has no value: it is a tombstone, a JSON null or an event without data; add the AllowNull rule to handle it")
 
 // readEvent returns the delivery's event under the CloudEvents rule. It returns nil without that
 // rule, and for a tombstone that the rules allow.
@@ -46,11 +47,17 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 	if err := r.decodePayload(ctx, m); err != nil {
 		return err
 	}
-	if r.unmatched.suspects(&m.Value) {
-		text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // ignore invalid bytes, because decoding has succeeded
-		r.unmatched.check(text, m.Type())
+	if !r.unmatched.suspects(&m.Value) {
+		return nil
 	}
-	return nil
+	text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // ignore invalid bytes, because decoding has succeeded
+	if string(bytes.TrimSpace(text)) != "null" {
+		return r.unmatched.check(text, m.Type())
+	}
+	var zero T
+	m.Value = zero // a custom codec gets an allocated value if T is a pointer
+	m.e.content = m.e.content.asJSONNull()
+	return r.checkNull()
 }
 
 func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {

@@ -13,11 +13,13 @@ import (
 )
 
 // content holds a message's type and CloudEvent, which are read before its value is decoded. It is nil
-// unless the subscription routes by type or reads CloudEvents. It shares no memory with the delivery.
+// unless the subscription routes by type or reads CloudEvents, or the payload is a JSON null. It shares no
+// memory with the delivery.
 type content struct {
 	typeName string
 	event    *cloudevent.Event // nil without the CloudEvents rule
 	data     []byte            // the data of a structured event
+	jsonNull bool              // decoding found a JSON null
 }
 
 // Type returns the type under which [HandleTypes] routed the message. For other handlers, it
@@ -29,15 +31,28 @@ func (m *Message[T]) Type() string {
 	return m.e.content.typeName
 }
 
-// IsNull reports whether the message has no value, because it is a tombstone or a CloudEvent
-// without data. See [AllowNull].
+// IsNull reports whether the message has no value, because it is a tombstone, a JSON null or a
+// CloudEvent without data. See [AllowNull].
 func (m *Message[T]) IsNull() bool { return m.e.content.isNull(&m.e.message) }
 
 func (c *content) isEvent() bool { return c != nil && c.event != nil }
 
 func (c *content) isStructured() bool { return c.isEvent() && c.event.Structured }
 
+// asJSONNull returns a copy of c for a JSON null. c may be nil, or shared with other messages.
+func (c *content) asJSONNull() *content {
+	var null content
+	if c != nil {
+		null = *c
+	}
+	null.jsonNull = true
+	return &null
+}
+
 func (c *content) isNull(received *core.Message) bool {
+	if c != nil && c.jsonNull {
+		return true
+	}
 	if c.isEvent() {
 		return len(c.payload(received)) == 0
 	}

@@ -20,9 +20,13 @@ type decodeRules struct {
 	strictDecoding bool
 }
 
-// AllowNull delivers messages without a value to typed handlers: tombstones, and CloudEvents
-// without data. Their [Message.Value] is the zero value, and [Message.IsNull] is true. Without
-// the rule they are undecodable, unless the codec accepts an empty payload.
+// AllowNull delivers messages without a value to typed handlers: tombstones, the JSON payload
+// null, and CloudEvents without data. Their [Message.Value] is the zero value, and
+// [Message.IsNull] is true. Without the rule they are undecodable, unless the codec accepts an
+// empty payload.
+//
+// A JSON null is an ordinary value for a slice, a map, an interface, a struct without JSON fields,
+// and a type with an UnmarshalJSON method. It needs no rule there, and IsNull is false.
 //
 // [HandleTypes] gives a tombstone the type "null", unless it has one of its own.
 func AllowNull() Rule {

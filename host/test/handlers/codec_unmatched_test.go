@@ -15,6 +15,7 @@ import (
 
 const (
 	enveloped = `{"schema":{},"payload":{"item":"bread"}}`
+	unrelated = `{"schema":{},"payload":{"name":"bread"}}`
 	noMatch   = "no member of the JSON object matches"
 )
 
@@ -29,6 +30,95 @@ func handlerOf[T any](rules ...host.Rule) func(*rig.Local) {
 	return func(r *rig.Local) { host.Handle(r.Declare(), rig.Recorded[T](r), rules...) }
 }
 
+// storing is handlerOf with rules that store undecodable messages.
+func storing[T any](rules ...host.Rule) func(*rig.Local) {
+	return handlerOf[T](append(rules, host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))...)
+}
+
+func TestValueInAnEnvelopeIsUndecodable(t *testing.T) {
+	type id struct{ ID int }
+	type order struct {
+		ID     int
+		Coupon string
+	}
+	for name, tt := range map[string]struct {
+		register func(*rig.Local)
+		m        hosttest.Message
+		member   string
+	}{
+		"struct":           {storing[id](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
+		"pointer":          {storing[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped), "payload"},
+		"event":            {storing[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped), "payload"},
+		"more members":     {storing[id](), hosttest.Text(`{"a":"\"}\\", "data": {"b":1e999, "id" : 1}}`), "data"},
+		"an omitted field": {storing[order](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
+		"two envelopes":    {storing[id](), hosttest.Text(`{"detail":{"data":{"ID":1}}}`), "detail.data"},
+		"escaped name":     {storing[id](), hosttest.Text(`{"payload":{"\u0049D":1}}`), "payload"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *rig.Local) {
+				tt.register(r)
+				r.Expect("[] []", r.HandleAll(tt.m), r.Log.Lines(noMatch))
+				r.ExpectLetter(`inside the member "` + tt.member + `"`)
+			})
+		})
+	}
+}
+
+func TestEnvelopeIsUndecodableAfterTheWarning(t *testing.T) {
+	withJournal(t, func(r *rig.Local) {
+		storing[rig.OrderPlaced]()(r)
+		r.Expect("1 1", len(r.HandleAll(hosttest.Text(unrelated), hosttest.Text(enveloped))), len(r.Log.Lines(noMatch)))
+		r.ExpectLetter(`inside the member "payload"`)
+	})
+}
+
+func TestStructOfOptionalFieldsGetsNoDeadLetters(t *testing.T) {
+	type coupon struct{ Coupon string }
+	type gift struct{ Coupon, Name string }
+	for payload, register := range map[string]func(*rig.Local){
+		`{"id":1}`:                                 storing[coupon](),
+		`{"id":1,"customer":{}}`:                   storing[coupon](),
+		`{"id":1,"customer":{"kind":"coupon"}}`:    storing[coupon](),
+		`{"id":1,"items":[{"coupon":"a"}]}`:        storing[coupon](),
+		`{"last":{"coupon":"a"},"coupon":null}`:    storing[coupon](),
+		`{"last":{"coupon":"a"},"\u0063oupon":""}`: storing[coupon](),
+		`{"customer":{"id":1,"name":"Ada"}}`:       storing[gift](),
+	} {
+		t.Run(payload, func(t *testing.T) {
+			withJournal(t, func(r *rig.Local) {
+				register(r)
+				m := hosttest.Text(payload)
+				r.Expect("2 0", len(r.HandleAll(m, m)), len(r.Store.Letters()))
+			})
+		})
+	}
+}
+
+func TestJSONNullNeedsAllowNull(t *testing.T) {
+	for name, tt := range map[string]struct {
+		handler func(...host.Rule) func(*rig.Local)
+		payload string
+		want    string
+	}{
+		"struct":      {storing[struct{ ID int }], "null", "[{ID:0}(null)]"},
+		"pointer":     {storing[*rig.OrderPlaced], "null", "[<nil>(null)]"},
+		"number":      {storing[int], "null", "[0(null)]"},
+		"white space": {storing[struct{ ID int }], "\ufeff null\r\n", "[{ID:0}(null)]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *rig.Local) {
+				tt.handler()(r)
+				r.Expect("[]", r.HandleAll(hosttest.Text(tt.payload)))
+				r.ExpectLetter("AllowNull")
+			})
+			withJournal(t, func(r *rig.Local) {
+				tt.handler(host.AllowNull())(r)
+				r.Expect(tt.want, r.HandleAll(hosttest.Text(tt.payload)))
+			})
+		})
+	}
+}
+
 func TestUnmatchedJSONIsLoggedOnce(t *testing.T) {
 	batch := func(r *rig.Local) {
 		host.HandleBatch(r.Declare(), 2, time.Second, func(context.Context, []*host.Message[rig.OrderPlaced]) []error { return nil })
@@ -37,11 +127,11 @@ func TestUnmatchedJSONIsLoggedOnce(t *testing.T) {
 		register func(*rig.Local)
 		m        hosttest.Message
 	}{
-		"struct":           {handlerOf[rig.OrderPlaced](), hosttest.Text(enveloped)},
-		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped)},
-		"batch":            {batch, hosttest.Text(enveloped)},
-		"binary event":     {handlerOf[rig.OrderPlaced](host.CloudEvents()), binaryEvent("1", "x", enveloped)},
-		"structured event": {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped)},
+		"struct":           {handlerOf[rig.OrderPlaced](), hosttest.Text(unrelated)},
+		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + unrelated)},
+		"batch":            {batch, hosttest.Text(unrelated)},
+		"binary event":     {handlerOf[rig.OrderPlaced](host.CloudEvents()), binaryEvent("1", "x", unrelated)},
+		"structured event": {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", unrelated)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
@@ -56,7 +146,7 @@ func TestUnmatchedJSONIsLoggedOnce(t *testing.T) {
 func TestUnmatchedJSONIsLoggedForEachRoutedType(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
 		r.RouteOrders(host.TypeHeader("type"))
-		r.HandleAll(ofType("placed", enveloped), ofType("cancelled", enveloped), ofType("placed", enveloped))
+		r.HandleAll(ofType("placed", unrelated), ofType("cancelled", unrelated), ofType("placed", unrelated))
 		r.Expect("1 1", len(r.Log.Lines(noMatch, "type=placed")), len(r.Log.Lines(noMatch, "type=cancelled")))
 	})
 }
@@ -68,7 +158,7 @@ func TestIntentionallyEmptyValueIsNotLogged(t *testing.T) {
 	}
 	for payload, register := range map[string]func(*rig.Local){
 		`{}`:                handlerOf[rig.OrderPlaced](),
-		`null`:              handlerOf[*rig.OrderPlaced](),
+		`null`:              handlerOf[[]int](),
 		`{"item":""}`:       handlerOf[rig.OrderPlaced](),
 		`{"a":1,"ITEM":""}`: handlerOf[embedding](),
 		`{"a":1,"n":null}`:  handlerOf[tagged](),
