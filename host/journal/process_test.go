@@ -94,7 +94,7 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 	}
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.Session())
-	h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(openAt(t, path)))
+	h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(openAt(t, path)), host.WithDefaults(host.Lossy()))
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		return host.RetryAfter(time.Hour, nil)

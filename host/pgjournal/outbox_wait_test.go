@@ -65,7 +65,8 @@ func TestEndlessOutboxWaitStopsNoOtherMessageAndAnOperatorCanSeeAndEndIt(t *test
 		"destination does not answer": failing(hosttest.Unanswered),
 		"broker is down": func(n *node) core.Destination {
 			other := hosttest.NewBroker()
-			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger())) // without Replace, so that each endpoint keeps its own broker
+			// Without Replace, each endpoint keeps its own broker.
+			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger()), host.WithDefaults(host.Lossy()))
 			n.bus = n.Endpoint("bus", n.broker.Plugin(hosttest.Queue()), nil)
 			to := n.Endpoint("other", other.Plugin(hosttest.Queue()), nil).To("stuck")
 			n.start(nil)

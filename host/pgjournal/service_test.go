@@ -49,7 +49,8 @@ func newNode(t *testing.T, pool *pgxpool.Pool, opts ...host.Option) *node {
 
 func newNodeOn(t *testing.T, j *Journal, opts ...host.Option) *node {
 	n := &node{t: t, journal: j, broker: hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))}
-	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &n.log), nil))))...)
+	logger := slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &n.log), nil))
+	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(logger), host.WithDefaults(host.Lossy()))...)
 	n.bus = n.Endpoint("bus", host.Plugin{Name: "mqtt"}, nil)
 	n.broker.Source("orders", hosttest.Session())
 	return n

@@ -55,7 +55,7 @@ func TestFetchesOverlapUnlessThatCouldReorderMessages(t *testing.T) {
 				d.Dial = func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) {
 					return &distantQueue{limit: tt.limit}, nil
 				}
-				h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)))
+				h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy()))
 				var handled atomic.Int64
 				in := h.Endpoint("e", host.Plugin{InProcess: d.Transport()}, nil).Subscription("in")
 				host.Handle(in, func(context.Context, *host.Message[[]byte]) error {

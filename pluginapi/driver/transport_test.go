@@ -70,7 +70,7 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 func serve(t *testing.T, d driver.Driver[struct{}], s driver.Session, register func(*host.Host, *host.Endpoint)) *host.Host {
 	d.Name, d.Version = "test", "1"
 	d.Dial = func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return s, nil }
-	h := host.New(hosttest.Logger(t))
+	h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 	register(h, h.Endpoint("e", host.Plugin{Name: "test", InProcess: d.Transport()}, nil))
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(t.Context()) }()

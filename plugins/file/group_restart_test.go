@@ -152,7 +152,7 @@ func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 // serveUntilKilled serves a file with a handler that never returns, and prints when the
 // handler runs.
 func serveUntilKilled(path string) {
-	h := host.New()
+	h := host.New(host.WithDefaults(host.Lossy()))
 	in := h.Endpoint("in", host.Plugin{Name: "file", Path: os.Getenv(hostChild + "_PLUGIN")}, settings.Settings{Path: path})
 	host.Handle(in.Subscription("orders", host.Options(billing)), func(context.Context, *host.Message[[]byte]) error {
 		fmt.Println("received")

@@ -103,7 +103,7 @@ func writePatterned(t *testing.T, path string, n uint64, keys ...string) {
 // caught up. If keep is true, handlers retain their messages without copying, and check them later.
 func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 	log := &logtest.Log{}
-	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))), host.WithDefaults(host.Lossy()))
 	in := h.Endpoint("in", p, settings.Settings{Path: path, BeaconInterval: 64 << 10})
 	var mu sync.Mutex
 	var kept []keptMessage

@@ -75,7 +75,7 @@ func TestPublishToAPausedSubscription(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = errors.Join(r.Close(), w.Close(), null.Close()) }() // the test is over, so the errors do not matter
-	h := host.New(hosttest.Logger(t))
+	h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 	e := h.Endpoint("p", host.Plugin{Name: "pipe", InProcess: pipe.New(), Stdio: &host.Stdio{In: r, Out: null}}, settings.Settings{Loopback: true})
 	sub, own := e.Subscription("x"), host.To[string](h, e.To("x"))
 	handled := make(chan string, 3)

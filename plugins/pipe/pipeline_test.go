@@ -78,6 +78,7 @@ func (s *stage) begin(files ...*os.File) {
 // forwarding returns a service file that forwards messages between two keys, using the given pipe settings.
 func forwarding(from, to, set string) string {
 	return fmt.Sprintf(`
+defaults: {lossy: true}
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {%s}}
 subscriptions:
@@ -239,6 +240,7 @@ func TestNobodyElseHoldsThePipes(t *testing.T) {
 	const lines = 1000
 	b := memtest.Start(t)
 	file := fmt.Sprintf(`
+defaults: {lossy: true}
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: {address: %s}}
@@ -329,6 +331,7 @@ func TestNeverRestarted(t *testing.T) {
 	inR, inW := pipes(t)
 	began := filepath.Join(t.TempDir(), "began")
 	s := newStage(t, fmt.Sprintf(`
+defaults: {lossy: true}
 endpoints:
   pipe: {transport: pipe, stdio: true}
 subscriptions:

@@ -259,7 +259,7 @@ const hostChild = "LONGSHORE_TEST_ZMQ_HOST_CHILD"
 
 // serveUntilKilled runs a host whose handler blocks forever. It prints its address, then each payload.
 func serveUntilKilled(address, plugin string) {
-	h := host.New()
+	h := host.New(host.WithDefaults(host.Lossy()))
 	in := h.Endpoint("in", host.Plugin{Name: "zmq", Path: plugin}, settings.Settings{Pattern: settings.PatternQueue, Bind: address})
 	host.Handle(in.Subscription("jobs"), func(ctx context.Context, m *host.Message[[]byte]) error {
 		fmt.Println(string(m.Value))

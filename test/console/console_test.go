@@ -38,6 +38,7 @@ import (
 )
 
 const serviceFile = `journal: {path: journal.db}
+defaults: {lossy: true}
 endpoints:
   in: {transport: pipe, stdio: true, settings: {loopback: true}}
 subscriptions:

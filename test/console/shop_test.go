@@ -63,7 +63,7 @@ func startShop(t *testing.T) *shop {
 	s.journal, err = pgjournal.Open(t.Context(), s.pool, "shop")
 	must(t, err)
 	t.Cleanup(func() { s.journal.Close(context.Background()) })
-	s.Service = servicetest.New(t, host.WithJournal(s.journal), host.WithDefaults(host.MaxAttempts(5), host.StoreDeadLetters(), host.Workers(4)))
+	s.Service = servicetest.NewLossless(t, host.WithJournal(s.journal), host.WithDefaults(host.Lossy(), host.MaxAttempts(5), host.StoreDeadLetters(), host.Workers(4)))
 	broker := s.Endpoint("broker", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url)})
 	s.Endpoint("events", hosttest.NewBroker().Plugin(hosttest.Kafka()), nil)
 

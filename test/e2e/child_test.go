@@ -76,6 +76,7 @@ func childMain(text string) int {
 	options := append(longTimeouts(),
 		host.WithLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))),
 		host.WithDrainLimit(0),
+		host.WithDefaults(host.Lossy()),
 	)
 	if c.Crashes > 0 {
 		options = append(options, host.WithBreaker(c.Crashes, time.Minute))

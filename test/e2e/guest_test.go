@@ -39,6 +39,7 @@ endpoints:
     transport: mqtt
     optional: true
     settings: {url: "${env:UPLINK_URL}", client_id: site1}
+defaults: {lossy: true}
 subscriptions:
   - from: local
     name: "sensors/#"

@@ -40,7 +40,6 @@ func startResponder(t *testing.T, endpoint string, failing *atomic.Bool) *proces
 	}))
 	t.Cleanup(server.Close)
 	p := startProgram(t, serviceFile(t, fmt.Sprintf(`
-service_defaults: true
 journal: {path: %q}
 endpoints: {broker: %s}
 subscriptions:

@@ -125,7 +125,7 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// service is a host in the test's own process.
+// service is a host in the test's own process. It is lossy, so it has only the rules that the test sets.
 type service struct {
 	*host.Host
 	t    *testing.T
@@ -139,7 +139,7 @@ func newService(t *testing.T, opts ...host.Option) *service {
 	t.Helper()
 	s := &service{t: t, log: &logBuffer{}, done: make(chan struct{})}
 	logger := slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger)}, longTimeouts(), opts)...)
+	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger), host.WithDefaults(host.Lossy())}, longTimeouts(), opts)...)
 	return s
 }
 

@@ -43,6 +43,7 @@ func TestPluginsExitWhenTheHostIsKilled(t *testing.T) {
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: %s}
+defaults: {lossy: true}
 subscriptions:
   - {from: pipe, name: orders, forward: {to: mem, name: received}, retry_to: {to: mem, name: again}}
   - {from: mem, name: outgoing, forward: {to: mem, name: done}}
@@ -129,7 +130,7 @@ func TestSignalToTheGroup(t *testing.T) {
 				fmt.Fprintf(&file, "  %s: {transport: memory, settings: %s}\n", endpoint, inYAML(t, set))
 			}
 			fmt.Fprintf(&subs, "  - {from: pipe, name: orders, exec: {command: [sh, -c, %q]}, forward: {to: pipe, name: out}, retry_to: {to: pipe, name: orders}}\n", script)
-			path := serviceFile(t, file.String()+"subscriptions:\n"+subs.String())
+			path := serviceFile(t, file.String()+"defaults: {lossy: true}\nsubscriptions:\n"+subs.String())
 			sockets := tempdir.Short(t)
 			out := &logBuffer{}
 			input, feed, err := os.Pipe()

@@ -25,6 +25,7 @@ const relayService = `
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: %s}
+defaults: {lossy: true}
 subscriptions:
   - {from: pipe, name: orders, forward: {to: mem, name: received}, retry_to: {to: mem, name: again}}
   - {from: mem, name: outgoing, forward: {to: pipe, name: out}}

@@ -39,7 +39,7 @@ func TestUnusualTempDirectories(t *testing.T) {
 			b := newMemoryBroker(t)
 			b.Publish("orders", memory.Text("one"))
 			file := serviceFile(t, fmt.Sprintf(
-				"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: orders, forward: {to: mem, name: done}}\n",
+				"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: orders, lossy: true, forward: {to: mem, name: done}}\n",
 				inYAML(t, b.Settings)))
 			cmd := exec.Command(program(t), "run", file, "--log-format", "json")
 			if tt.mounts != "" {

@@ -148,7 +148,7 @@ func (s *monitored) serve(t *testing.T, url string, metrics *telemetry.Metrics) 
 	bus := h.Endpoint("bus", host.Plugin{InProcess: lossyTransport{nats.New(), s.lost}}, values{"url": url})
 	host.Handle(bus.Subscription(s.job, host.Options(values{"group": "g"})),
 		func(context.Context, *host.Message[[]byte]) error { return s.result },
-		append(s.rules, host.MaxAttempts(10), host.StoreDeadLetters())...)
+		append(s.rules, host.Lossy(), host.MaxAttempts(10), host.StoreDeadLetters())...)
 	stop, err = hosttest.Serve(h)
 	succeed(t, err)
 	t.Cleanup(func() { _ = stop() })

@@ -49,7 +49,7 @@ func testFramedJSON[T interface{ GetFileName() string }](t *testing.T) {
 	host.Handle(h.Endpoint("in", broker.Plugin(), nil).Subscription("files"), func(_ context.Context, m *host.Message[T]) error {
 		got = append(got, m.Value.GetFileName())
 		return nil
-	})
+	}, host.Lossy())
 	hosttest.Start(t, h, broker)
 	frame := string(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)))
 	for _, body := range []string{"\ufeff" + `{"fileName":"é"}`, "{\"fileName\":\"\xe9\"}", `{"fileName":""}`, `{"payload":{"fileName":"a"}}`} {

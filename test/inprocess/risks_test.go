@@ -77,7 +77,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		{mqtt.New(), "a", session("client_id", "b"), values{"qos": 0, "group": "g", "leave_group": true}, "", []string{"qos", "leave_group"}},
 	} {
 		t.Run(tt.transport.Describe().Name+" "+strings.Join(tt.want, " "), func(t *testing.T) {
-			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithServiceDefaults())
+			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)))
 			e := h.Endpoint("e", host.Plugin{InProcess: tt.transport}, tt.settings)
 			var rules []host.Rule
 			if tt.deadLetter != "" {
@@ -143,7 +143,7 @@ func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.transport.Describe().Name, func(t *testing.T) {
-			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithServiceDefaults())
+			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)))
 			for i, sub := range append(tt.competing[:], tt.independent...) {
 				e := h.Endpoint(fmt.Sprint("e", i), host.Plugin{InProcess: tt.transport}, values{tt.setting: sub.address})
 				host.Handle(e.Subscription(sub.name, host.Options(sub.options)), func(context.Context, *host.Message[[]byte]) error { return nil })

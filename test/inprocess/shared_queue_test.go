@@ -27,7 +27,7 @@ import (
 func offlineURL(scheme string) values { return values{"url": scheme + "://127.0.0.1:1"} }
 
 func subscriber(transport pluginapi.Transport, settings values, name string, options values) *host.Host {
-	h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithServiceDefaults())
+	h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)))
 	e := h.Endpoint("e", host.Plugin{InProcess: transport}, settings)
 	host.Handle(e.Subscription(name, host.Options(options)), func(context.Context, *host.Message[[]byte]) error { return nil })
 	return h

@@ -43,7 +43,7 @@ func busyService(t *testing.T) (page string) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
 		b.Source("orders", hosttest.Session())
-		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics))
+		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics), host.WithDefaults(host.Lossy()))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[int]) (int, error) {
 			time.Sleep(250 * time.Millisecond)

@@ -237,7 +237,7 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 	limit := pick(s, 0, 100*time.Millisecond, 10*time.Second)
 	s.note("kind %s limit %v", kind, limit)
 	s.b = hosttest.NewBroker()
-	s.h = host.New(windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second))
+	s.h = host.New(windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second), host.WithDefaults(host.Lossy()))
 	s.register(kind, source)
 	if s.n(3) == 0 {
 		s.orders.Pause()

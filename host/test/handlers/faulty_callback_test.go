@@ -34,7 +34,7 @@ func onBroker(t *testing.T, register func(h *host.Host, in *host.Endpoint), test
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(append(opts, windowtest.Automatic(b), hosttest.Logger(t))...)
+		h := host.New(append(opts, host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t))...)
 		register(h, h.Endpoint("in", host.Plugin{Name: "queues"}, nil))
 		test(b, hosttest.Start(t, h, b))
 	})

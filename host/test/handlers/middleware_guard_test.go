@@ -170,7 +170,7 @@ func TestPublishMiddlewareThatGivesUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				results := make(chan error, 1)
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 				in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 				host.Handle(in.Subscription("orders"), rig.Acks)
 				p := host.To[[]byte](h, in.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {

@@ -22,7 +22,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 			t.Run(name+", "+comes, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
-					h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+					h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 					in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 					handled := 0
 					shipped := in.Subscription("shipped")
@@ -70,7 +70,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 func TestTrippedHostDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		handled := 0
 		host.Handle(in.Subscription("shipped"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -102,7 +102,7 @@ func TestPausedHostWhoseSourceHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		b.Source("orders", hosttest.Stream())
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 		handled := 0
 		orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error {

@@ -116,7 +116,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 				orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 				var handled tally
 				var third []byte
@@ -156,7 +156,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 func TestSeekFromAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 		orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 		var handled tally
 		host.Handle(orders, func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -179,7 +179,7 @@ func TestSeekFromAHandler(t *testing.T) {
 func TestSeekWhileOthersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 		shop := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil)
 		orders, late := shop.Subscription("orders"), shop.Subscription("late")
 		var batches []int

@@ -108,7 +108,7 @@ func (r *replica) start() {
 	}
 	session := w.queue.NewSession()
 	session.Call, session.Has, session.Excess = r.call, r.has, w.excess
-	h := host.New(opts...)
+	h := host.New(append(opts, host.WithDefaults(host.Lossy()))...)
 	r.sub = h.Endpoint("broker", host.Plugin{InProcess: session.Transport(), Optional: true}, nil).Subscription("in")
 	switch {
 	case w.register != nil:

@@ -33,7 +33,7 @@ func (s riskSetup) host() *host.Host {
 	b := hosttest.NewBroker()
 	b.Source("orders", s.source)
 	b.Destination("volatile", core.Publishing{Confirms: core.ConfirmQueued, Headers: core.HeadersNativeBytes})
-	opts := []host.Option{b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler))}
+	opts := []host.Option{b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy())}
 	if s.journal {
 		opts = append(opts, host.WithJournal((*journal.Journal)(nil))) // only its type matters, because the host never runs
 	}

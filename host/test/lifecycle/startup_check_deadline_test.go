@@ -43,7 +43,7 @@ func TestStartupChecksWaitsAgainstTheAckDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
 			log := &logtest.Log{}
-			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))), host.WithDefaults(host.Lossy()))
 			var options []host.SubscriptionOption
 			if c.window > 0 {
 				options = append(options, host.Window(c.window, 0))

@@ -47,7 +47,7 @@ func startupErrors(t *rapid.T, subs []drawnSubscription) []string {
 		c.Address = addresses[name]
 		return []core.Capabilities{c}
 	}
-	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)))
+	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy()))
 	endpoints := []*host.Endpoint{rig.Attach(h, "a", q), rig.Attach(h, "b", q)}
 	for _, d := range subs {
 		e := endpoints[d.Endpoint]

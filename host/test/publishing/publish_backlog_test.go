@@ -262,7 +262,7 @@ func TestParkedPublishLetsTheOthersPass(t *testing.T) {
 func parkLargePublish(t *testing.T, order ...host.Rule) {
 	synctest.Test(t, func(t *testing.T) {
 		store, o := rig.NewLetterStore(t, 0), rig.NewOutage(t, false)
-		o.Service = rig.NewService(host.WithJournal(store.J), host.WithDefaults(order...))
+		o.Service = rig.NewLosslessService(host.WithJournal(store.J), host.WithDefaults(append(order, host.Lossy())...))
 		o.Orders = rig.Attach(o.Host, "in", o.In).Subscription("orders")
 		o.To = o.Endpoint("out", host.Plugin{InProcess: o.Gate}, settings.Settings{Address: "in process"}).To("next")
 		o.PublishWith()

@@ -34,7 +34,7 @@ func TestBackoffGrows(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("orders", kind)
-					h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+					h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 					in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, nil)
 					begun := time.Now()
 					var runs []time.Duration

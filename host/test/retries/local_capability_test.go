@@ -61,7 +61,7 @@ func TestOvercountedMessageStillReachesAHandlerWithoutAJournal(t *testing.T) {
 				source := hosttest.CountingQueue()
 				source.Overcounts, source.MaxDeliveries = tt.overcounts, tt.maxDeliveries
 				b := hosttest.NewBroker()
-				h := host.New(hosttest.Logger(t))
+				h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 				in := h.Endpoint("in", b.Plugin(source), nil)
 				release, handled := make(chan struct{}), false
 				host.Handle(in.Subscription("orders", host.Window(1000, 0)), func(_ context.Context, m *rig.RawMessage) error {

@@ -92,7 +92,7 @@ func TestDefaultsOfAService(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("a", "x")
 	q.Put("b", "x")
-	s := rig.NewService(host.WithDefaults(host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.OnError(host.Is(errNoCustomer), host.AsDrop)))
+	s := rig.NewLosslessService(host.WithDefaults(host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.OnError(host.Is(errNoCustomer), host.AsDrop)))
 	in := rig.Attach(s.Host, "in", q)
 	fails := func(context.Context, *host.Message[[]byte]) error { return errors.New("always") }
 	host.Handle(in.Subscription("a"), fails)
@@ -121,7 +121,7 @@ func TestInvalidDefaultIsReportedOnce(t *testing.T) {
 		"unknown endpoint":          {host.DeadLetterTo(rig.Dest("elsewhere", "q")), rig.NewQueues(), []string{"a: DeadLetterTo"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService(host.WithDefaults(c.rule))
+			s := rig.NewLosslessService(host.WithDefaults(c.rule, host.Lossy()))
 			in := rig.Attach(s.Host, "in", c.source)
 			for _, name := range []string{"a", "b", "c"} {
 				host.Handle(in.Subscription(name), rig.Acks)
@@ -139,7 +139,7 @@ func TestInvalidDefaultIsReportedOnce(t *testing.T) {
 
 // Explain shows the outcome of each kind of failure, and the snooze limits.
 func TestExplainShowsThePolicy(t *testing.T) {
-	s := rig.NewService(host.WithDefaults(host.OnPanic(host.FailFast), host.SnoozeLimit(3, time.Minute)))
+	s := rig.NewLosslessService(host.WithDefaults(host.OnPanic(host.FailFast), host.SnoozeLimit(3, time.Minute), host.Lossy()))
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxElapsed(time.Hour), host.DeadLetterTo(in.To("dead")),
 		host.Backoff(host.Constant(time.Second)), host.OnUndecodable(host.AsDeadLetter), host.OnError(host.Is(errNoCustomer), host.NeverRetry))

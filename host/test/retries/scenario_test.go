@@ -221,7 +221,7 @@ func (r *scenario) run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		x.watch(q, r.refuse)
-		h := host.New(host.WithLogger(slog.New(lineHandler{x: x})))
+		h := host.New(host.WithLogger(slog.New(lineHandler{x: x})), host.WithDefaults(host.Lossy()))
 		var ran []string
 		r.handle(rig.Attach(h, "in", q).Subscription("orders", host.Window(r.window, 0)), func(p string) {
 			if r.anyOrder {

@@ -26,7 +26,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 				orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 				began := time.Now()
 				var runs []string
@@ -81,7 +81,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 func TestSnoozeOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 		began := time.Now()
 		var runs []string
 		host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {

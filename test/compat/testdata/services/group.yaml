@@ -1,6 +1,7 @@
 endpoints:
   log: {transport: file, settings: {path: "${env:STREAM}/log.ss", existing_only: true}}
   out: {transport: pipe, stdio: true, settings: {plain_output: true}}
+defaults: {lossy: true}
 subscriptions:
   - from: log
     name: orders

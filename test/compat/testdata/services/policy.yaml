@@ -29,4 +29,4 @@ subscriptions:
     no_defaults: true
     paused: true
     on_undecodable: dead_letter
-  - {from: log, name: returns, options: {group: billing}, forward: *checked}
+  - {from: log, name: returns, options: {group: billing}, forward: *checked, lossy: true}

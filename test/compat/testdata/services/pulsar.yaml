@@ -1,5 +1,6 @@
 endpoints:
   cluster: {transport: pulsar, settings: {url: "pulsar+ssl://127.0.0.1", default_subscription: harbour}}
+defaults: {lossy: true}
 subscriptions:
   - from: cluster
     name: nothing-declared

@@ -10,6 +10,7 @@ endpoints:
   out: {transport: zmq, settings: {pattern: queue, connect: ["tcp://127.0.0.1:5557"]}}
   news: {transport: zmq, settings: {pattern: fan-out, bind: "tcp://127.0.0.1:5555"}}
   dead: {transport: file, settings: {path: dead.ss}}
+defaults: {lossy: true}
 subscriptions:
   - from: queue-1
     name: nothing-declared
