@@ -36,7 +36,7 @@ type Declared struct {
 	DropsOverflow  bool // the source discards new messages if the host is slow to take them
 
 	LocalRetries     bool // LocalRetries is set
-	PreferLocal      bool // the defaults of package service apply
+	PreferLocal      bool // local retries are the default, unless the transport fully supports nacks
 	LocalJournal     bool // the journal can store local retries
 	StoreDeadLetters bool // dead letters are stored in the journal
 }
@@ -206,7 +206,7 @@ func (c *checker) checkUnusedDelays() {
 // checkCopies checks that retry copies have a usable destination, if retries on this
 // source are made by copying.
 func (c *checker) checkCopies(source *Capabilities) {
-	if storesFirstFailure(&c.policy, c.dead.Store) && !c.declared.RetryTo {
+	if keepsFirstFailure(&c.policy, c.dead.Store) && !c.declared.RetryTo {
 		return
 	}
 	hasRoute := c.retry.State != RouteNone || c.declared.RetryTo

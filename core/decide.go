@@ -74,6 +74,10 @@ func (pl *planner) planOutcome() {
 			pl.deadLetter()
 			return
 		}
+		if pl.mustStop() {
+			pl.stop()
+			return
+		}
 		if pl.voidedPermanently || pl.c.Source.Reject != RejectDeadLetters {
 			pl.log(LevelWarn, LogRefused)
 		}
@@ -140,8 +144,24 @@ func (pl *planner) planAttemptsExhausted() {
 		pl.deadLetter()
 		return
 	}
+	if pl.mustStop() {
+		pl.stop()
+		return
+	}
 	pl.log(LevelWarn, LogCapReject)
 	pl.settle(pl.rejectAction())
+}
+
+// mustStop reports whether giving up on a message without a dead-letter destination stops the host.
+func (pl *planner) mustStop() bool {
+	return pl.policy.Lossless && pl.c.Source.Reject != RejectDeadLetters
+}
+
+// stop shuts down the host. That step precedes the verdict, so that no later message starts meanwhile.
+func (pl *planner) stop() {
+	pl.log(LevelError, LogFailFast)
+	pl.add(Step{Do: ActStop})
+	pl.release()
 }
 
 // deadLetter stores or publishes a dead letter and then acks the original.
@@ -184,7 +204,10 @@ func (pl *planner) dropUnroutable() {
 // timeout. Otherwise the plan warns that the retry is not possible.
 func (pl *planner) requeueOrLog(minDelay time.Duration) {
 	source := &pl.c.Source
+	neverReturns := source.Requeue == RequeueNone && (source.Ack == AckCumulative || source.Unsettled == UnsettledLost)
 	switch {
+	case pl.policy.Lossless && (neverReturns || pl.voidedPermanently):
+		pl.planAttemptsExhausted()
 	case pl.voidedPermanently:
 		pl.logCannotSettle()
 		pl.endBranch()
@@ -219,13 +242,15 @@ func (pl *planner) retryAfter(wait time.Duration) {
 		pl.requeueOrLog(0)
 	case to.Local:
 		pl.localRetry(wait)
+	case to.State == RouteRefused && p.Lossless:
+		pl.planAttemptsExhausted()
 	case to.State == RouteRefused:
 		pl.dropUnroutable()
 	case wait == 0:
 		pl.publish(TargetRetry, 0, c.Held)
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
-	case c.Full:
+	case c.Full, p.Lossless && !c.Journal && pl.ackMode != AckNone:
 		if age, ok := pl.waitBeforePublish(wait); ok {
 			pl.publish(TargetRetry, 0, age)
 		}

@@ -118,7 +118,7 @@ const (
 	LogDelay               // L-DELAY: the requested delay is not possible
 	LogDecode              // L-DEC: the message could not be decoded
 	LogPanic               // L-PAN: the handler panicked
-	LogFailFast            // L-FF: a fail-fast rule shuts down the service
+	LogFailFast            // L-FF: a failed message shuts down the service
 	LogReply               // L-REPLY: the reply could not be published
 	LogStream              // L-STREAM: a receive error unrelated to any one message
 	LogEnd                 // L-END: the subscription ended

@@ -116,6 +116,8 @@ func (e *explainer) describeSteps(result namedOutcome, class attemptClass) []str
 	path := plan.successPath()
 	var words []string
 	switch {
+	case path.has(ActStop) && c.Outcome.Kind != OutcomeFailFast:
+		return []string{"shut down the service"}
 	case result.name == "ack":
 		words = e.describeOutputs()
 	case c.Outcome.Kind != OutcomeAck && !needsAnotherDelivery(path, &c) && !path.has(ActReject):

@@ -77,6 +77,9 @@ type Policy struct {
 	Backoff     bool   // Backoff is set
 	Elapsed     bool   // MaxElapsed, the time limit for retries, is set
 	Local       bool   // every retry is a local retry, even if the source can requeue
+	// Lossless keeps plans from discarding a failed message. One that cannot be retried is dead-lettered,
+	// and one that cannot be dead-lettered stops the host. No message is acked before its copy is safe.
+	Lossless bool
 }
 
 // Empty reports whether the policy has no limit, backoff or dead-letter

@@ -165,12 +165,12 @@ func whyNoCopies(p *Policy, profiles []Capabilities, d *Declared) string {
 // needsCopies reports whether some retry on the source would need a destination for its copy. Any
 // handler may ask for a delay, so this can be true even without a retry policy.
 func needsCopies(p *Policy, source *Capabilities, storesDeadLetters bool) bool {
-	return !storesFirstFailure(p, storesDeadLetters) && whyNackFails(p, source, true, 0) != ""
+	return !keepsFirstFailure(p, storesDeadLetters) && whyNackFails(p, source, true, 0) != ""
 }
 
-// storesFirstFailure reports whether the first failure becomes a stored dead letter, so that no copy is made.
-func storesFirstFailure(p *Policy, storesDeadLetters bool) bool {
-	return storesDeadLetters && !p.hasLimit()
+// keepsFirstFailure reports whether the first failure becomes a dead letter, so that copies need no destination.
+func keepsFirstFailure(p *Policy, storesDeadLetters bool) bool {
+	return (storesDeadLetters || p.Lossless && p.DeadLetter) && !p.hasLimit()
 }
 
 func canNack(source Capabilities) bool { return source.Requeue != RequeueNone }

@@ -18,9 +18,8 @@
 //	shipping := service.Service{Name: "shipping", Journal: "shipping.db", Register: register}
 //	shipping.Main()
 //
-// The defaults stated in this package are those of [New], which the examples use to stay
-// small. [WithServiceDefaults] lists the ones that package service changes, and
-// docs/reference/older-defaults.md says how to switch.
+// [New] gives the same defaults to any host that has a journal; [WithServiceDefaults] lists them.
+// Without one, startup refuses a subscription that would discard failed messages, unless it is [Lossy].
 //
 // # What a service needs
 //
@@ -70,7 +69,7 @@
 //
 //   - Handlers: [HandleBatch] for batches, [HandleTypes] and [On] for several types.
 //   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
-//     [LocalRetries], [RetryTo], [DeadLetterTo], [StoreDeadLetters].
+//     [LocalRetries], [RetryTo], [DeadLetterTo], [StoreDeadLetters], [Lossy].
 //   - Flow control: [Window], [RateLimit], [SharedRateLimit], [CircuitBreaker], [Subscription.Pause].
 //   - Publishing: [WithKey], [Publisher.PublishAsync], [Publisher.PublishWith], [Forward],
 //     [Request], [HandleReply].
@@ -101,6 +100,6 @@
 //   - A plain error retries the message. Return [Drop] to discard it.
 //   - A handler that ignores its context cannot be stopped. At the drain limit it
 //     is abandoned and listed in an [*AbandonedError].
-//   - Without [WithJournal], a crash loses delayed retries that are waiting in
-//     memory. [Host.Explain] shows which subscriptions are affected.
+//   - Without [WithJournal], a crash loses the waiting retries of a source that does not
+//     redeliver them. [Host.Explain] shows which subscriptions are affected.
 package host

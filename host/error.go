@@ -79,7 +79,8 @@ func (e *EndpointError) Error() string {
 // Unwrap returns the reason.
 func (e *EndpointError) Unwrap() error { return e.Err }
 
-// HandlerError reports that a handler failure shut down the host under [FailFast].
+// HandlerError reports that a handler failure shut down the host. That happens under [FailFast],
+// and when the host gives up on a line of standard input that has no place for dead letters.
 // If several handlers failed, it describes the first.
 type HandlerError struct {
 	Endpoint     string

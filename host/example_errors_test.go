@@ -70,8 +70,8 @@ func ExampleOnPanic() {
 	// with its stack: true
 }
 
-// Undecodable messages never reach the handler. By default they are dropped with a
-// warning.
+// Undecodable messages never reach the handler. By default they become dead letters,
+// and this handler drops them instead.
 func ExampleOnUndecodable() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
@@ -80,17 +80,17 @@ func ExampleOnUndecodable() {
 	host.Handle(shop.Subscription("orders"), func(_ context.Context, m *host.Message[order]) error {
 		fmt.Println("baked", m.Value.Loaves)
 		return nil
-	}, host.OnUndecodable(host.AsDeadLetter), host.DeadLetterTo(shop.To("orders/dead")))
+	}, host.OnUndecodable(host.AsDrop), host.DeadLetterTo(shop.To("orders/dead")))
 
 	b.Deliver("orders", hosttest.Text("three loaves, please"), hosttest.JSON(order{3}))
 	b.CatchUp()
 	if err := h.Run(context.Background()); err != nil {
 		fmt.Println(err)
 	}
-	fmt.Println("unread:", b.Published("orders/dead")[0].Text())
+	fmt.Println("dead letters:", len(b.Published("orders/dead")))
 	// Output:
 	// baked 3
-	// unread: three loaves, please
+	// dead letters: 0
 }
 
 // OnFinalFailure runs once for each message that fails permanently, on a separate

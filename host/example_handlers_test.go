@@ -175,7 +175,7 @@ func ExampleMessage_Clone() {
 }
 
 // Workers handles messages concurrently, and ByKey preserves their order within
-// each key.
+// each key. KeepOrder preserves it during retries too.
 func ExampleByKey() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
@@ -188,7 +188,7 @@ func ExampleByKey() {
 		shop := m.Header("partition-key")
 		seen[shop] = append(seen[shop], string(m.Value))
 		return nil
-	}, host.Workers(8), host.ByKey())
+	}, host.Workers(8), host.ByKey(), host.KeepOrder())
 
 	for i := range 3 {
 		for _, key := range []string{"north", "south"} {

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -33,7 +34,7 @@ func ExampleLocalRetries() {
 		}
 		fmt.Printf("shipped %s at attempt %d\n", m.Value, m.Attempt())
 		return nil
-	}, host.LocalRetries(), host.MaxAttempts(3))
+	}, host.LocalRetries(), host.MaxAttempts(3), host.DeadLetterTo(shop.To("orders/dead")))
 
 	b.Deliver("orders", hosttest.Text("rope"))
 	b.CatchUp()
@@ -57,7 +58,7 @@ func ExampleKeepOrder() {
 			return errors.New("the warehouse is busy")
 		}
 		return nil
-	}, host.Workers(8), host.ByKey(), host.KeepOrder(), host.MaxAttempts(5))
+	}, host.Workers(8), host.ByKey(), host.KeepOrder(), host.MaxAttempts(5), host.DeadLetterTo(shop.To("orders-dead")))
 
 	key := host.WithKey("order-1")
 	b.Deliver("orders", hosttest.Encode("placed", key), hosttest.Encode("cancelled", key))
@@ -72,8 +73,8 @@ func ExampleKeepOrder() {
 	// order-1 cancelled, attempt 1
 }
 
-// After its last attempt, the message is kept in the journal with its error. Package service
-// opens the journal and adds this rule for you.
+// After its last attempt, the message is kept in the journal with its error. This rule is the
+// default with a journal, so you need it only to override a default of DeadLetterTo.
 func ExampleStoreDeadLetters() {
 	dir, err := os.MkdirTemp("", "shop")
 	if err != nil {
@@ -92,7 +93,7 @@ func ExampleStoreDeadLetters() {
 	shop := h.Endpoint("shop", host.Plugin{Name: "kafka"}, nil)
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		return errors.New("out of stock")
-	}, host.LocalRetries(), host.MaxAttempts(3), host.StoreDeadLetters())
+	}, host.MaxAttempts(3), host.Backoff(host.Constant(time.Millisecond)), host.StoreDeadLetters())
 
 	b.Deliver("orders", hosttest.Text("rope"))
 	b.CatchUp()

@@ -39,7 +39,7 @@ func ExampleWithMeter() {
 			return errors.New("the till is busy")
 		}
 		return nil
-	}, host.MaxAttempts(2), host.Forward(shop.To("shipped")))
+	}, host.MaxAttempts(2), host.DeadLetterTo(shop.To("orders/dead")), host.Forward(shop.To("shipped")))
 
 	b.Deliver("orders", hosttest.Text("bread"), hosttest.Text("rolls"))
 	b.CatchUp()

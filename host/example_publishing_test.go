@@ -117,7 +117,7 @@ func ExamplePublisher_PublishWith() {
 			return errors.New("the printer is out of paper") // so no bill is published
 		}
 		return nil
-	}, host.MaxAttempts(2), host.Publishes(bills, parcels))
+	}, host.MaxAttempts(2), host.DeadLetterTo(shop.To("orders/dead")), host.Publishes(bills, parcels))
 
 	b.Deliver("orders", hosttest.JSON("bread"))
 	b.CatchUp()

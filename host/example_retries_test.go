@@ -75,7 +75,8 @@ func ExampleBackoff() {
 			return errors.New("the till is busy")
 		}
 		return nil
-	}, host.Backoff(host.Exponential(time.Millisecond, 4*time.Millisecond).Jitter(0)))
+	}, host.Backoff(host.Exponential(time.Millisecond, 4*time.Millisecond).Jitter(0)),
+		host.MaxAttempts(10), host.DeadLetterTo(shop.To("orders/dead")))
 
 	b.Deliver("orders", hosttest.Text("three loaves"))
 	b.CatchUp()
@@ -104,7 +105,7 @@ func ExampleSnooze() {
 		}
 		fmt.Printf("baked %s at attempt %d\n", m.Value, m.Attempt())
 		return nil
-	}, host.MaxAttempts(1))
+	}, host.MaxAttempts(1), host.DeadLetterTo(shop.To("orders/dead")))
 
 	b.Deliver("orders", hosttest.Text("bread"))
 	b.CatchUp()
@@ -124,7 +125,7 @@ func ExampleRetryToFunc() {
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	host.Handle(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		return fmt.Errorf("no stock for %s", m.Value)
-	}, host.MaxAttempts(5), host.RetryToFunc(func(m core.Message, attempt uint64) (core.Destination, error) {
+	}, host.MaxAttempts(5), host.DeadLetterTo(shop.To("orders/dead")), host.RetryToFunc(func(m core.Message, attempt uint64) (core.Destination, error) {
 		tenant, _ := m.Headers.Get("tenant")
 		return shop.To(fmt.Sprintf("orders/%s/again", tenant)), nil
 	}))
@@ -153,7 +154,8 @@ func ExampleCircuitBreaker() {
 		}
 		<-repaired
 		return nil
-	}, host.MaxAttempts(3), host.CircuitBreaker(host.Circuit{Of: 2, Share: 1, Pause: 50 * time.Millisecond}))
+	}, host.MaxAttempts(3), host.DeadLetterTo(shop.To("orders/dead")),
+		host.CircuitBreaker(host.Circuit{Of: 2, Share: 1, Pause: 50 * time.Millisecond}))
 
 	for range 10 {
 		b.Deliver("orders", hosttest.Text("bread"))

@@ -6,9 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )
@@ -17,7 +15,7 @@ import (
 func quiet() host.Option { return host.WithLogger(slog.New(slog.DiscardHandler)) }
 
 // This service tries each order three times and then dead-letters it. The host
-// shuts down on its own once the subscriptions have caught up. The example uses an
+// shuts down on its own once the subscription has caught up. The example uses an
 // in-memory broker; without b.Replace(), the endpoint uses MQTT.
 func Example() {
 	b := hosttest.NewBroker()
@@ -35,16 +33,14 @@ func Example() {
 		return nil
 	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("orders/dead")))
 
-	host.Handle(in.Subscription("orders/dead"), func(_ context.Context, m *host.Message[core.Message]) error {
-		fmt.Printf("gave up on %s after %s attempts: %s\n",
-			m.Payload(), m.Header("x-longshore-attempts"), m.Header("x-longshore-reason"))
-		return nil
-	}, host.Timeout(time.Second))
-
 	b.Deliver("orders", hosttest.JSON(order{1}), hosttest.JSON(order{2}), hosttest.JSON(order{3}))
 	b.CatchUp() // makes Run return once these messages are handled
 	if err := h.Run(context.Background()); err != nil {
 		fmt.Println(err)
+	}
+	for _, m := range b.Published("orders/dead") {
+		fmt.Printf("gave up on %s after %s attempts: %s\n",
+			m.Text(), m.Header("x-longshore-attempts"), m.Header("x-longshore-reason"))
 	}
 	// Output:
 	// shipped 1

@@ -83,7 +83,7 @@ func (s *ruleSet) describeShortestOutage() string {
 		shortest = s.maxElapsed
 	case !s.backoff.isSet():
 		reason = " (no backoff)"
-	case s.backoff.fixedShare == 0:
+	case s.backoff.jitter == 1:
 		reason = " (full jitter)"
 	}
 	precision := time.Millisecond

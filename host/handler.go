@@ -122,9 +122,7 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 	reg.prepared = false
 	usesRegistry := reg.decoded && s.endpoint.host.options.codecs.fetchSchemas()
 	reg.rules.strictDecoding = reg.funcName == "HandleTypes" || reg.rules.cloudEvents || usesRegistry
-	if _, chosen := reg.rules.given["OnUndecodable"]; !chosen && reg.rules.strictDecoding {
-		reg.rules.onUndecodable = AsDeadLetter
-	}
+	reg.rules.addBuiltInDefaults(s.endpoint)
 	if _, forwards := reg.rules.given["Forward"]; reg.nilHandler && !forwards {
 		add(Finding{Option: reg.funcName, Message: "has no handler", Fix: "pass a function, or add the Forward rule", Places: locationStrings(reg.location)})
 	}

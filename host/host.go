@@ -44,8 +44,9 @@ type Host struct {
 	changed broadcast // notified when readiness may have changed
 }
 
-// New returns a host without endpoints. By default it has no journal, attempt limit or
-// dead-letter destination, so most programs should use package service instead.
+// New returns a host without endpoints. Most programs should use package service instead, or
+// pass [WithJournal]. Without a journal, each subscription needs another place for its dead letters,
+// such as [DeadLetterTo], or startup refuses it.
 func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
 	h.abortCtx, h.abort = context.WithCancel(context.Background())

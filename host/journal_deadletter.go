@@ -13,7 +13,7 @@ import (
 
 // StoreDeadLetters is like [DeadLetterTo], but keeps dead letters in the journal, with their
 // errors and attempt history. A message is stored before it is acked. List, replay and
-// delete them with journal.OpenAdmin or "longshore dlq".
+// delete them with journal.OpenAdmin or "longshore dlq". It is the default with a journal.
 //
 // It needs [WithJournal] with a [BatchJournal] that is a [dlq.Store], such as that of
 // journal.Open.

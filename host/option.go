@@ -30,6 +30,7 @@ type options struct {
 	lock                  *lockfile.File
 	lockErr               error // the error from reading the lock file
 	drainLimit            time.Duration
+	drainLimitChosen      bool
 	publishLimit          time.Duration
 	maxWaitingMessages    int
 	maxWaitingBytes       int64
@@ -40,7 +41,7 @@ type options struct {
 	outboxAcrossNames     bool
 	outboxByKey           bool
 	defaults              []Rule
-	serviceRules          []Rule   // from WithServiceDefaults; all other rules override them
+	serviceDefaults       bool     // set by WithJournal and WithServiceDefaults
 	fallbacks             []Option // the default options from WithServiceDefaults
 	backoffFirst          time.Duration
 	backoffMax            time.Duration
@@ -86,10 +87,12 @@ func WithLogger(l *slog.Logger) Option {
 	}}
 }
 
-// WithJournal stores delayed retries, delayed publishes (see [WithDelay]) and
-// unpublishable copies in j, so that they survive a crash. A retry is stored before its
-// delivery is acked, and shutdown does not wait for it. Create j with journal.Open, and
-// close it after Run returns. By default there is no journal.
+// WithJournal stores retries, dead letters, delayed publishes (see [WithDelay]) and
+// unpublishable copies in j, so that they survive a crash. It also turns on the defaults of
+// [WithServiceDefaults]. A failed message may then exist only in j, so j must outlive the process.
+//
+// A retry is stored before its delivery is acked, and shutdown does not wait for it. Create j
+// with journal.Open, and close it after Run returns. By default there is no journal.
 //
 // With a [BatchJournal], such as that of journal.Open:
 //   - Messages wait on disk, so [WithWaitingLimits] does not limit them.
@@ -104,16 +107,16 @@ func WithJournal(j Journal) Option {
 		if j == nil {
 			return &problem{"is nil", "pass a journal, or omit the option"}
 		}
-		o.journal = durable.NewJournal(j)
+		o.journal, o.serviceDefaults = durable.NewJournal(j), true
 		return nil
 	}}
 }
 
 // WithDrainLimit sets the shutdown timeout: the total time allowed for running
 // handlers and delayed retries to finish. Handler contexts are cancelled a tenth of
-// d before the deadline, or one second before it if that is later. The default, 0,
-// means no timeout. The limit also bounds how long a rebalance waits for handlers; see
-// [ErrReassigned].
+// d before the deadline, or one second before it if that is later. The default is 20 s
+// with a journal, and otherwise 0, which means no timeout. The limit also bounds how long
+// a rebalance waits for handlers; see [ErrReassigned].
 //
 // Retries in a journal do not delay shutdown. Without a journal, waiting retries are
 // published early, shortly before the deadline, if their destination keeps messages
@@ -123,7 +126,7 @@ func WithJournal(j Journal) Option {
 // or left behind if it is in-process, and listed in an [*AbandonedError].
 func WithDrainLimit(d time.Duration) Option {
 	return Option{name: "WithDrainLimit", location: caller(), set: func(o *options) *problem {
-		o.drainLimit = d
+		o.drainLimit, o.drainLimitChosen = d, true
 		return atLeast(d, 0)
 	}}
 }

@@ -19,7 +19,7 @@ import (
 //
 //	linked := host.LinkTransports(mqtt.New(), file.New())
 //	flag.Parse()
-//	h := host.New(linked, host.WithJournal(j), host.WithServiceDefaults())
+//	h := host.New(linked, host.WithJournal(j))
 //
 // If an endpoint's [Plugin] names one of the transports and has no Path, the host starts its own executable again,
 // under the name longshore-transport-<name>. In that process, LinkTransports serves the transport and never returns.

@@ -7,53 +7,77 @@ import (
 	"time"
 )
 
-// The defaults of a service. With this jitter, ten attempts span 7m14s to 8m31s, which outlasts a
+// The service defaults. With the default jitter, ten attempts span 7m14s to 8m31s, which outlasts a
 // deploy or a failover. The drain limit fits into the 30 s that Kubernetes allows for a shutdown.
 const (
 	serviceAttempts     = 10
 	serviceFirstDelay   = time.Second
 	serviceLongestDelay = 5 * time.Minute
-	serviceJitter       = 0.15
 	serviceDrainLimit   = 20 * time.Second
 )
 
-// WithServiceDefaults applies the defaults of package service, which need a journal:
+// WithServiceDefaults applies the service defaults. They need a journal, and [WithJournal] turns them
+// on too:
 //
 //   - MaxAttempts(10), unless [MaxElapsed] is set
-//   - Backoff(Exponential(time.Second, 5*time.Minute).Jitter(0.15)), so that the attempts span at least seven minutes
-//   - StoreDeadLetters() and OnUndecodable(AsDeadLetter)
+//   - Backoff(Exponential(time.Second, 5*time.Minute)), so that the attempts span at least seven minutes
+//   - StoreDeadLetters(), unless [DeadLetterTo] is set
 //   - local retries, unless [RetryTo] is set or the transport counts retries and can delay them without limit
 //   - WithDrainLimit(20*time.Second)
 //
-// Any other rule or option overrides them, including [WithDefaults] and [NoDefaults]. Each of
-// more is a further default, which applies unless the same option is passed to [New]. If
-// WithServiceDefaults is given more than once, the earlier defaults take precedence.
+// Any other rule or option overrides them, and [Lossy] turns off the rules. Each of more is a further
+// default, which applies unless the same option is passed to [New]. If WithServiceDefaults is given
+// more than once, the earlier defaults take precedence.
 func WithServiceDefaults(more ...Option) Option {
 	return Option{name: "WithServiceDefaults", location: caller(), repeatable: true, set: func(o *options) *problem {
 		o.fallbacks = slices.Concat(o.fallbacks, more, []Option{WithDrainLimit(serviceDrainLimit)})
-		o.serviceRules = []Rule{
-			MaxAttempts(serviceAttempts), Backoff(Exponential(serviceFirstDelay, serviceLongestDelay).Jitter(serviceJitter)),
-			StoreDeadLetters(), OnUndecodable(AsDeadLetter),
-			{name: "WithServiceDefaults", set: func(s *ruleSet) *problem { s.prefersLocal = true; return nil }},
-		}
-		for i := range o.serviceRules {
-			o.serviceRules[i].location = "" // the location would name this file, not the user's code
-		}
+		o.serviceDefaults = true
 		return nil
 	}}
 }
 
-// dropDefaultAttempts lets a time limit replace the service's default attempt limit, which
-// would otherwise end the retries first.
-func (s *ruleSet) dropDefaultAttempts() {
-	if at, ok := s.given["MaxAttempts"]; ok && at == "" && s.maxElapsed > 0 {
-		s.maxAttempts = 0
-		delete(s.given, "MaxAttempts")
+// addBuiltInDefaults fills in the rules that the user has set at no level.
+func (s *ruleSet) addBuiltInDefaults(e *Endpoint) {
+	setDefault := func(r Rule) {
+		if _, chosen := s.given[r.name]; !chosen {
+			r.set(s)
+			s.given[r.name], s.defaulted[r.name] = "", true
+		}
+	}
+	limitAttempts := func(n int) {
+		if s.maxElapsed == 0 { // the attempts would otherwise end before the user's time limit
+			setDefault(MaxAttempts(n))
+		}
+	}
+	if !s.lossy || s.strictDecoding {
+		setDefault(OnUndecodable(AsDeadLetter))
+	}
+	_, publishesDeadLetters := s.given["DeadLetterTo"]
+	switch {
+	case s.lossy, s.collectFor != nil:
+	case e.host.options.serviceDefaults:
+		s.prefersLocal = true
+		limitAttempts(serviceAttempts)
+		setDefault(Backoff(Exponential(serviceFirstDelay, serviceLongestDelay)))
+		if !publishesDeadLetters {
+			setDefault(StoreDeadLetters())
+		}
+	case e.plugin.Stdio != nil && !publishesDeadLetters:
+		s.shellFilter, s.prefersLocal = true, true
+		limitAttempts(1)
 	}
 }
 
+// defaultDrainLimit returns the shutdown timeout of a host that has not chosen one.
+func (h *Host) defaultDrainLimit() time.Duration {
+	if !h.options.serviceDefaults || h.isLossy() {
+		return 0
+	}
+	return serviceDrainLimit
+}
+
 // addNativePolicies adds the retry policy to the Inspect request of each subscription for which the
-// service defaults have chosen native retries. That choice needs the source's capabilities, so call
+// defaults have chosen native retries. That choice needs the source's capabilities, so call
 // it after the first Inspect. It reports whether it added any.
 func (top *topology) addNativePolicies() (added bool) {
 	for _, s := range top.subs {

@@ -56,14 +56,15 @@ type ruleSet struct {
 	onFinalFailure func(context.Context, Failure)
 	middleware     []middlewareEntry
 	lossy          bool
+	shellFilter    bool // the subscription reads standard input, and stops the host instead of making a dead letter
 
 	given     map[string]location // the source location of each rule that is set, by rule name
 	defaulted map[string]bool     // the names of the rules that come from defaults
 }
 
 // MaxAttempts limits a message to n attempts, including the first. When the last
-// attempt fails, the message goes to [DeadLetterTo] if that is set and is rejected
-// otherwise. By default attempts are unlimited.
+// attempt fails, the message becomes a dead letter. The default is 10 with a journal, and 1
+// on standard input if there is no place for dead letters. Otherwise attempts are unlimited.
 //
 // If the broker discards messages after a number of deliveries, startup refuses a higher limit for
 // native requeues.
@@ -78,7 +79,7 @@ func MaxAttempts(n int) Rule {
 		if n < 1 || n > math.MaxInt32 {
 			return &problem{
 				fmt.Sprintf("invalid attempt limit %d", n),
-				fmt.Sprintf("use 1 to %d, or omit the rule for unlimited attempts", math.MaxInt32),
+				fmt.Sprintf("use 1 to %d, or omit the rule for the default", math.MaxInt32),
 			}
 		}
 		s.maxAttempts = uint32(n)
@@ -95,7 +96,7 @@ type DeadLetterOption func(*ruleSet)
 func WithCauses() DeadLetterOption { return func(s *ruleSet) { s.causeHeaders = true } }
 
 // DeadLetterTo publishes a message to d when it runs out of attempts or its handler
-// returns [DeadLetter]. Without [MaxAttempts] or [MaxElapsed], messages go there on
+// returns [DeadLetter]. Without a journal, [MaxAttempts] or [MaxElapsed], messages go there on
 // their first failure. If d has no endpoint, the subscription's is used.
 //
 // d must not lead back to the same subscription. The original is acked once the dead letter is
@@ -135,8 +136,8 @@ func RetryTo(d core.Destination) Rule {
 // RetryToFunc is like [RetryTo] but calls f to choose each destination. f receives
 // the message, which it must not retain, and the attempt number (0 if unknown). The
 // subscription's worker waits for it. If f returns an error or an unusable
-// destination, the message is dropped with a warning. f is not called for dead
-// letters.
+// destination, the message becomes a dead letter, or is dropped under [Lossy]. f is not
+// called for dead letters.
 func RetryToFunc(f func(m core.Message, attempt uint64) (core.Destination, error)) Rule {
 	return Rule{"RetryToFunc", caller(), func(s *ruleSet) *problem {
 		s.retryFunc = f
@@ -186,8 +187,8 @@ func OnPanic(r Reaction) Rule {
 }
 
 // OnUndecodable sets the outcome for a message that cannot be decoded. The default
-// is [AsDrop], or [AsDeadLetter] with [HandleTypes], [CloudEvents] or a schema registry.
-// The failure is always logged, and the handler is not called.
+// is [AsDeadLetter]. Under [Lossy] it is [AsDrop], except with [HandleTypes], [CloudEvents]
+// or a schema registry. The failure is always logged, and the handler is not called.
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.onUndecodable = r

@@ -33,6 +33,14 @@ type dispatchRules struct {
 
 func (d *dispatchRules) keyed() bool { return d.keyFunc != nil || d.keyHeader != "" }
 
+// keyRule returns the name of the rule that sets the ordering key.
+func (d *dispatchRules) keyRule() string {
+	if d.keyFunc != nil {
+		return "ByKeyFunc"
+	}
+	return "ByKey"
+}
+
 // Workers handles up to n deliveries or batches concurrently. Without [ByKey] they
 // start in order but may finish in any order. Workers are started on demand. The
 // default is 1 and the maximum is 10,000.
@@ -50,8 +58,11 @@ func Workers(n int) Rule {
 
 // ByKey handles messages with the same key one at a time, in arrival order, while
 // other [Workers] handle other keys. The key is the last value of the partition-key
-// header. Messages without a key are unordered. Newer messages of a key overtake one
-// that waits for a retry, unless [KeepOrder] is set.
+// header. Messages without a key are unordered.
+//
+// Also pass [KeepOrder] or [AllowReordering], to say whether newer messages of a key may overtake one
+// that waits for a retry. Startup refuses a key with neither, except with [HandleBatch], [HandleReply],
+// [RetryTo] or [Lossy], where they overtake it.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
 		s.keyFunc, s.keyHeader = nil, headerPartitionKey
@@ -146,10 +157,7 @@ func (s *servedSubscription) unusedKeyFindings() []Finding {
 		return nil
 	}
 	f := s.newFinding()
-	f.Option, f.Warning = "ByKey", true
-	if _, ok := rules.given["ByKeyFunc"]; ok {
-		f.Option = "ByKeyFunc"
-	}
+	f.Option, f.Warning = rules.keyRule(), true
 	f.Message = "has no effect: one worker handles all deliveries in order"
 	f.Fix = "add Workers, or remove this rule"
 	f.Places = locationStrings(s.locationOf(f.Option))

@@ -44,9 +44,9 @@ func (e *Endpoint) Defaults(rules ...Rule) {
 	e.defaults = append(e.defaults, rules...)
 }
 
-// NoDefaults makes a handler ignore [WithDefaults], [Endpoint.Defaults] and the rules of
-// [WithServiceDefaults], including its stored dead letters. Passed to Endpoint.Defaults, it
-// makes the endpoint ignore those of the host.
+// NoDefaults makes a handler ignore [WithDefaults] and [Endpoint.Defaults]. Passed to
+// Endpoint.Defaults, it makes the endpoint ignore those of the host. The rules of
+// [WithServiceDefaults] still apply; only [Lossy] turns those off.
 func NoDefaults() Rule {
 	return Rule{"NoDefaults", caller(), func(*ruleSet) *problem { return nil }}
 }
@@ -72,7 +72,6 @@ func resolveRules(own []Rule, applies func(Rule) bool, defaults ...[]Rule) (rule
 		delete(set.defaulted, r.name)
 		return true
 	})
-	set.dropDefaultAttempts()
 	return set, found
 }
 
@@ -154,9 +153,12 @@ func (h *Host) mergeDefaults() []Finding {
 		found = append(found, checkDefaults(e.defaults, e.name)...)
 		for _, s := range e.subs {
 			if s.handler != nil {
-				found = append(found, s.handler.mergeDefaults(s, h.options.serviceRules, h.options.defaults, e.defaults)...)
+				found = append(found, s.handler.mergeDefaults(s, h.options.defaults, e.defaults)...)
 			}
 		}
+	}
+	if !h.options.drainLimitChosen {
+		h.options.drainLimit = h.defaultDrainLimit()
 	}
 	h.mergeFindings = found
 	return found

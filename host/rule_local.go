@@ -4,7 +4,7 @@ package host
 
 type localRules struct {
 	local            bool
-	prefersLocal     bool // set by WithServiceDefaults
+	prefersLocal     bool // see core.Declared.PreferLocal
 	keepOrder        bool
 	allowReordering  bool
 	holdOnDeadLetter bool // set by HoldOnDeadLetter
@@ -20,10 +20,10 @@ type localRules struct {
 // unacked in the subscription's [Window], and a crash or a lost connection resets its
 // attempt count.
 //
-// With such a journal, local retries are also the default for a subscription that has
-// no address for copies, unless it uses [HandleReply]. With a journal that replicas
-// share, local retries replace all copies, unless [RetryTo] is set. The same holds,
-// even without a journal, on a transport that declares core.Capabilities.FansOut.
+// With a journal, local retries are the default on most transports; see [WithServiceDefaults].
+// Under [Lossy], they are the default only if replicas share the journal, or if the subscription
+// has no address for copies and does not use [HandleReply]. Even without a journal, they replace
+// copies on a transport that declares core.Capabilities.FansOut, unless [RetryTo] is set.
 // Without [MaxAttempts], they also replace requeues if the broker would discard a message
 // at a delivery limit of its own.
 //

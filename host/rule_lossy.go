@@ -2,6 +2,12 @@
 
 package host
 
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/internal/hostlink"
+)
+
 // Lossy allows the host to discard messages that fail. Pass it to a handler, to [Endpoint.Defaults] or
 // to [WithDefaults]. A lossy subscription has only the rules that you give it, even with a journal:
 //
@@ -19,4 +25,28 @@ func Lossy() Rule {
 		s.lossy = true
 		return nil
 	}}
+}
+
+// isLossy reports whether every subscription is lossy. The host's defaults decide if it has none.
+func (h *Host) isLossy() bool {
+	lossy := slices.ContainsFunc(h.options.defaults, func(r Rule) bool { return r.name == "Lossy" })
+	for _, e := range h.endpoints {
+		for _, s := range e.subs {
+			if s.handler == nil || !s.handler.rules.lossy {
+				return false
+			}
+			lossy = true
+		}
+	}
+	return lossy
+}
+
+// isLossless reports whether the host must keep the subscription's failed messages. A test's broker
+// that does not know the real source cannot tell whether that needs a journal.
+func (s *servedSubscription) isLossless() bool {
+	if s.rules().lossy {
+		return false
+	}
+	fake, ok := s.endpoint.config.plugin.InProcess.(hostlink.Placeholder)
+	return s.journal().Exists() || !ok || !fake.IsPlaceholder(hostlink.Token{}, s.config.name)
 }

@@ -9,8 +9,8 @@ import (
 
 // Backoff delays retries according to s. It applies to errors, panics and [Retry],
 // but not to [RetryAfter]. Startup fails if neither a native requeue nor a retry
-// copy can provide the longest delay. By default retries are immediate, subject to
-// [Floor].
+// copy can provide the longest delay. With a journal, the default is that of
+// [WithServiceDefaults]. Otherwise retries are immediate, subject to [Floor].
 func Backoff(s Schedule) Rule {
 	return Rule{"Backoff", caller(), func(set *ruleSet) *problem {
 		c := s.validate()
@@ -22,9 +22,8 @@ func Backoff(s Schedule) Rule {
 }
 
 // MaxElapsed limits how long a message is retried. A failure d or more after the
-// first failure is final: the message goes to [DeadLetterTo] if that is set and is
-// rejected otherwise. It works with or without [MaxAttempts], and does not
-// interrupt a running attempt or a retry delay. By default there is no time limit.
+// first failure is final: the message becomes a dead letter. It replaces the default attempt
+// limit, but not one from [MaxAttempts]. It does not interrupt a running attempt or a retry delay. By default there is no time limit.
 //
 // Retry copies record the time of the first failure in the
 // x-longshore-first-failure header. If the transport counts and redelivers messages

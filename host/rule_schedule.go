@@ -13,15 +13,19 @@ import (
 
 // Schedule is a sequence of retry delays for [Backoff]. Create one with [Constant],
 // [Linear], [Exponential] or [Delays]; using the zero value is a startup error.
-// Delays use full jitter unless changed with [Schedule.Jitter]. A Schedule is
+// Delays have a jitter of 0.15 unless changed with [Schedule.Jitter]. A Schedule is
 // immutable and safe for concurrent use.
 type Schedule struct {
-	kind       scheduleKind
-	first      time.Duration
-	longest    time.Duration
-	listed     []time.Duration
-	fixedShare float64 // 1 minus the jitter, so that zero means full jitter
+	kind    scheduleKind
+	first   time.Duration
+	longest time.Duration
+	listed  []time.Duration
+	jitter  float64 // the largest fraction by which a delay is shortened
 }
+
+// defaultJitter spreads the retries of messages that failed together, and still lets the attempts span
+// most of the time that the schedule suggests.
+const defaultJitter = 0.15
 
 // scheduleKind is how delays grow.
 type scheduleKind uint8
@@ -36,28 +40,28 @@ const (
 
 // Constant returns a schedule whose delay is always d, which must be positive.
 func Constant(d time.Duration) Schedule {
-	return Schedule{kind: scheduleConstant, first: d, longest: d}
+	return Schedule{kind: scheduleConstant, first: d, longest: d, jitter: defaultJitter}
 }
 
 // Linear returns a schedule whose delay starts at first and grows by first after
 // each attempt, up to longest: 1 s, 2 s, 3 s. first must be positive and at most
 // longest.
 func Linear(first, longest time.Duration) Schedule {
-	return Schedule{kind: scheduleLinear, first: first, longest: longest}
+	return Schedule{kind: scheduleLinear, first: first, longest: longest, jitter: defaultJitter}
 }
 
 // Exponential returns a schedule whose delay starts at first and doubles after each
 // attempt, up to longest: 1 s, 2 s, 4 s. first must be positive and at most
 // longest.
 func Exponential(first, longest time.Duration) Schedule {
-	return Schedule{kind: scheduleExponential, first: first, longest: longest}
+	return Schedule{kind: scheduleExponential, first: first, longest: longest, jitter: defaultJitter}
 }
 
 // Delays returns a schedule that uses the given delays in order and then repeats
 // the last. Zero means an immediate retry. No delay may be negative, and at least
 // one must be positive.
 func Delays(d ...time.Duration) Schedule {
-	s := Schedule{kind: scheduleListed, listed: slices.Clone(d)}
+	s := Schedule{kind: scheduleListed, listed: slices.Clone(d), jitter: defaultJitter}
 	if len(d) > 0 {
 		s.first, s.longest = d[0], slices.Max(d)
 	}
@@ -66,10 +70,10 @@ func Delays(d ...time.Duration) Schedule {
 
 // Jitter returns a copy of s that shortens each delay by a uniformly random
 // fraction of at most share, so that messages that failed together do not retry
-// together. share ranges from 0 (exact delays) to 1 (full jitter, the default).
+// together. share ranges from 0 (exact delays) to 1 (full jitter), and the default is 0.15.
 // With 0.2, a 10 s delay lasts 8 to 10 s.
 func (s Schedule) Jitter(share float64) Schedule {
-	s.fixedShare = 1 - share
+	s.jitter = share
 	return s
 }
 
@@ -97,7 +101,7 @@ func (s *Schedule) delay(attempt uint64) time.Duration {
 // jitteredDelay returns the wait after an attempt. Jitter never reduces a positive
 // delay to zero.
 func (s *Schedule) jitteredDelay(attempt uint64) time.Duration {
-	return backoff.Jitter(s.delay(attempt), 1-s.fixedShare)
+	return backoff.Jitter(s.delay(attempt), s.jitter)
 }
 
 // shortestSpan returns the least time that jitter can leave between the first and the last of
@@ -112,12 +116,12 @@ func (s *Schedule) shortestSpan(attempts uint64) time.Duration {
 	if attempts > maxSummed {
 		sum += delay * float64(attempts-maxSummed)
 	}
-	return time.Duration(min(sum*s.fixedShare, math.MaxInt64/2))
+	return time.Duration(min(sum*(1-s.jitter), math.MaxInt64/2))
 }
 
 func (s *Schedule) validate() *problem {
-	return joinProblems(s.validateDelays(), require(s.kind == scheduleNone || s.fixedShare >= 0 && s.fixedShare <= 1,
-		fmt.Sprintf("jitter %v is out of range", 1-s.fixedShare), "use 0 for no jitter, up to 1 for the whole delay"))
+	return joinProblems(s.validateDelays(), require(s.kind == scheduleNone || s.jitter >= 0 && s.jitter <= 1,
+		fmt.Sprintf("jitter %v is out of range", s.jitter), "use 0 for no jitter, up to 1 for the whole delay"))
 }
 
 func (s *Schedule) validateDelays() *problem {

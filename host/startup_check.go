@@ -47,6 +47,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		RetryTo:     rules.redirectsRetries(),
 		Backoff:     rules.backoff.isSet(),
 		Elapsed:     rules.maxElapsed > 0,
+		Lossless:    s.isLossless(),
 	}
 	declared := core.Declared{
 		Cap:            hasLimit,
@@ -181,8 +182,7 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 		retry = core.Route{} // Inspect reported an address for copies, but the opened subscription has none
 	}
 	var found []Finding
-	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles),
-		s.memoryWaitFindings(profiles), s.discardFindings(profiles)) {
+	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles), s.lossFindings(profiles)) {
 		if f.Places == nil {
 			f.Places = locationStrings(s.locationOf(f.Option))
 		}

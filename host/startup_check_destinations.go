@@ -98,9 +98,10 @@ func (a *attachedEndpoint) declaredDestinations() (fixed []probe.Fixed, names []
 func (a *attachedEndpoint) sources() []probe.Fixed {
 	var all []probe.Fixed
 	for _, source := range a.usage.request.GetRegistrations() {
-		s := a.subs[source.GetId()].config
+		served := a.subs[source.GetId()]
+		s := served.config
 		all = append(all, probe.Fixed{
-			To: core.Destination{Endpoint: a.config.name, Name: s.name}, Source: source,
+			To: core.Destination{Endpoint: a.config.name, Name: s.name}, Source: source, NoDeadLetterQueue: served.deadLetterRefusal(),
 			Uses: []probe.Use{{Endpoint: a.config.name, Subscription: s.name, Option: "Subscription", Places: locationStrings(s.location)}},
 		})
 	}

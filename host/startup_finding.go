@@ -13,14 +13,14 @@ type Finding struct {
 	Subscription string   // empty if the problem concerns the whole endpoint
 	Option       string   // the rule, option or setting path, if any
 	Message      string   // what is wrong
-	Fix          string   // how to fix it
+	Fix          string   // how to fix it; any further lines are alternatives to paste
 	Places       []string // source locations, such as "dir/file.go:12"
 	Warning      bool     // true if the host can still start
 	Err          error    // the underlying error, if any
 	Risk         bool     // the warning is about losing messages or multiplying retries; see [Host.Check]
 }
 
-// String returns the finding on one line.
+// String returns the finding on one line, followed by any further lines of its Fix.
 func (f Finding) String() string {
 	var b strings.Builder
 	switch {

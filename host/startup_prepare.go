@@ -113,7 +113,7 @@ func (s *servedSubscription) assemble() []Finding {
 	for i := range found {
 		found[i].Endpoint, found[i].Subscription = f.Endpoint, f.Subscription
 	}
-	found = slices.Concat(found, s.unusedKeyFindings(), s.orderFindings(), s.inboxFindings(), s.sharedRateFindings())
+	found = slices.Concat(found, s.unusedKeyFindings(), s.reorderingFindings(), s.orderFindings(), s.inboxFindings(), s.sharedRateFindings())
 	var err error
 	if s.options, err = encodeSettings(s.config.options); err != nil {
 		f.Option, f.Message, f.Err = "options", err.Error(), err

@@ -135,7 +135,7 @@ func Example() {
 		}
 		fmt.Println("handled", m.Value)
 		return nil
-	})
+	}, host.Lossy()) // the numbers are not worth keeping as dead letters
 	if err := h.Run(context.Background()); err != nil {
 		fmt.Println(err)
 	}

@@ -134,6 +134,9 @@ type DestinationFinder interface {
 
 // SourceFinder is a [DestinationFinder] that can also look for the topic or queue of a subscription,
 // for "longshore doctor". FindSource has the rules of FindDestination, and consumes nothing.
+//
+// If Inspect has assumed a dead-letter queue that the source lacks, return a risk whose Option is
+// "dead_letter". Doctor then fails if the service needs that queue, as its startup would.
 type SourceFinder interface {
 	DestinationFinder
 	FindSource(ctx context.Context, source Registration) error

@@ -25,6 +25,7 @@ subscriptions:
     name: orders
     exec: {command: [sh, -c, 'printf "token=[$LONGSHORE_ADMIN_TOKEN$LONGSHORE_ADMIN_READ_TOKEN]"']}
     forward: {to: in, name: shipped}
+    lossy: true
 `
 
 var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\n]`)

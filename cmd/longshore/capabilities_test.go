@@ -48,8 +48,7 @@ func TestCapabilityTableMatchesThePlugins(t *testing.T) {
 	golden.Compare(t, page, table.ReplaceAllLiteral(text, rows))
 }
 
-// docs/reference/older-defaults.md lists these routes.
-func TestOlderDefaultsKeepTheirRoutes(t *testing.T) {
+func TestRetryRoutesWithoutAJournal(t *testing.T) {
 	t.Parallel()
 	want := map[string]string{ // in the order of transportSetups
 		"file": "nack copy", "kafka": "local", "mqtt": "copy copy copy", "nats": "nack", "pipe": "copy copy",
@@ -68,7 +67,7 @@ func TestOlderDefaultsKeepTheirRoutes(t *testing.T) {
 
 func (s transportSetup) capabilityCells(t *testing.T, transport string, j *journal.Journal) []string {
 	s.retryTo = false // local retries need no retry destination
-	profile := s.explain(t, transport, nil, host.WithJournal(j), host.WithServiceDefaults()).Profiles[0]
+	profile := s.explain(t, transport, nil, host.WithJournal(j)).Profiles[0]
 	c, publishing := s.inspect(t, transport, false)
 	ordered, _ := s.inspect(t, transport, true)
 

@@ -28,7 +28,8 @@ import (
 )
 
 // fileService is a service file that needs no standard input. Run it in a temporary directory.
-const fileService = `endpoints:
+const fileService = `defaults: {lossy: true}
+endpoints:
   in: {transport: file, settings: {path: in.ss}}
 subscriptions:
   - {from: in, name: orders, options: {group: g}, exec: [cat]}
@@ -83,7 +84,7 @@ func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 	address := "127.0.0.1:" + strconv.Itoa(freeport.Hold(t)) // never dialed, because startup fails earlier
 	broker := func(settings string) string {
 		return "endpoints: {in: {transport: mqtt, settings: {url: 'mqtts://" + address + "', username: u, " + settings + "}}}\n" +
-			"subscriptions: [{from: in, name: orders, exec: [cat]}]"
+			"subscriptions: [{from: in, name: orders, exec: [cat], lossy: true}]"
 	}
 	post := func(field string) string { return edit("exec: [cat]", "http: {url: 'https://"+address+"', "+field+"}") }
 	for _, tt := range []struct {
@@ -169,7 +170,7 @@ func TestImageStaysHealthyDuringABrokerOutage(t *testing.T) {
 	stop := sync.OnceValue(broker.Close)
 	defer stop()
 	url, _, _ := startAdmin(t, unitCommand(t, "endpoints: {in: {transport: mqtt, settings: {url: 'mqtt://"+listener.Address()+"'}}}\n"+
-		"subscriptions: [{from: in, name: orders, exec: [cat]}]"))
+		"subscriptions: [{from: in, name: orders, exec: [cat], lossy: true}]"))
 	stop()
 	awaitResponse(t, url+"readyz", "", `"ready":false`)
 	check[slices.Index(check, "127.0.0.1:9090")] = url

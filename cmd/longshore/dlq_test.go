@@ -22,7 +22,8 @@ import (
 )
 
 // storingService has a handler that fails until the file "fixed" exists. After that, the handler records
-// each message, but blocks on order-12 while the file "stall" exists.
+// each message, but blocks on order-12 while the file "stall" exists. It is lossy, so a message
+// gets one attempt.
 const storingService = `journal: {path: retries.db, dead_letter_retention: 720h}
 endpoints:
   in: {transport: pipe, stdio: true}
@@ -40,6 +41,7 @@ subscriptions:
           fi
           echo "$m" >> handled
     dead_letter: {store: true}
+    lossy: true
 `
 
 // dlqJSON runs a dlq command and decodes its output.

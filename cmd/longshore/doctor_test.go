@@ -17,7 +17,7 @@ func TestStrictDoctorFailsOnlyOnRisks(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const endpoints = `
 journal: {path: absent/j.db}
-defaults: {max_attempts: 3, backoff: {first: 1s, max: 1m}, dead_letter: {store: true}, on_undecodable: dead_letter}
+defaults: {max_attempts: 3, backoff: {first: 1s, max: 1m}, dead_letter: {store: true}, on_undecodable: dead_letter, lossy: true}
 endpoints:
   m: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1", client_id: a, session_expiry: 1h, clean_start: `
 	sound := service(t, endpoints+`false}}
@@ -74,6 +74,7 @@ func TestDoctorDialsHTTPHandlersWithoutARequest(t *testing.T) {
 	address := server.Addr().String()
 	handledBy := func(address string) string {
 		return service(t, `
+defaults: {lossy: true}
 endpoints: {f: {transport: file, settings: {path: f.ss}}}
 subscriptions:
   - {from: f, name: a, options: {group: g}, http: {url: "http://`+address+`/hush"}}
@@ -95,6 +96,7 @@ subscriptions:
 	}
 
 	expect(t, 0, `correct types["b"].http.url`, "doctor", service(t, `
+defaults: {lossy: true}
 endpoints: {f: {transport: file, settings: {path: f.ss}}}
 subscriptions:
   - {from: f, name: a, options: {group: g}, type_header: t, types: {a: {exec: cat}, b: {http: {url: "http://`+address+`"}}}}
@@ -117,7 +119,7 @@ func TestDoctorNamesWhyAnEndpointCannotConnect(t *testing.T) {
 	out := expect(t, 3, "fail  endpoint f", "doctor", service(t, `
 endpoints: {f: {transport: file, settings: {path: text.ss}}}
 subscriptions:
-  - {from: f, name: a, options: {group: g}, exec: {command: [cat]}}
+  - {from: f, name: a, options: {group: g}, exec: {command: [cat]}, lossy: true}
 `))
 	if _, failure, _ := strings.Cut(out, "fail  endpoint f"); !strings.Contains(failure, "text.ss") {
 		t.Errorf("the failure does not name the file:\n%s", out)

@@ -30,6 +30,7 @@ subscriptions:
   - from: pipe
     name: returns
     forward: {to: pipe, name: checked}
+defaults: {lossy: true}
 memory_budget: 256MiB # the default depends on the machine
 `
 
@@ -54,6 +55,7 @@ subscriptions:
     max_attempts: 3
     backoff: {first: 100ms, max: 5s}
     dead_letter: {to: broker, name: dead/orders}
+    lossy: true
 `)))
 		checkSummaries(t, r.out)
 		// Leave the warning's text out of the golden file, because package host tests it.
@@ -190,7 +192,7 @@ func localService(t *testing.T, top, fields string) string {
 	return service(t, fmt.Sprintf(`%s
 endpoints:
   broker: {transport: mqtt, settings: %s}
-defaults: {max_attempts: 3}
+defaults: {max_attempts: 3, lossy: true}
 subscriptions:
 - {from: broker, name: orders/+, options: {group: g, filter: true}, exec: cat, %s}`, top, mqttPersistent, fields))
 }

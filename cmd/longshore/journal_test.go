@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
-// journaledService fails each first attempt and waits an hour for the second.
+// journaledService fails each first attempt and waits an hour for the second. It is lossy, so
+// its journal stores copies instead of local retries.
 const journaledService = `journal: {path: retries.db}
 endpoints:
   in: {transport: pipe, stdio: true, settings: {loopback: true}}
@@ -25,6 +26,7 @@ subscriptions:
     forward: {to: in, name: shipped}
     max_attempts: 2
     backoff: {delays: [1h], jitter: 0}
+    lossy: true
 `
 
 // journaled writes a service file, and changes to an empty working directory for its journal.

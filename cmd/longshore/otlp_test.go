@@ -100,6 +100,7 @@ subscriptions:
     exec: {command: [sh, -c, 'printenv LONGSHORE_ATTEMPT | grep -q 2 && cat']}
     forward: {to: lines, name: out}
     max_attempts: 2
+    lossy: true
 `))
 	cmd.Env = append(slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "OTEL_") }), env...)
 	cmd.Stdin = strings.NewReader("bread\n")

@@ -51,7 +51,7 @@ func newOutboxService(t *testing.T) *outboxService {
 	s.pool = postgres.Pool(t, s.url)
 	s.journal = must(pgjournal.Open(t.Context(), s.pool, "shop"))
 	t.Cleanup(func() { s.journal.Close(context.Background()) })
-	s.Host = host.New(host.WithJournal(s.journal), host.WithLogger(s.log.Logger()))
+	s.Host = host.New(host.WithJournal(s.journal), host.WithDefaults(host.Lossy()), host.WithLogger(s.log.Logger()))
 	return s
 }
 

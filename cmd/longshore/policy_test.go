@@ -120,7 +120,7 @@ func TestByKey(t *testing.T) {
 			for i := range 10 {
 				fmt.Fprintf(&in, "[orders] %s\n[orders] %s\n", enveloped(header, "acme", fmt.Sprint(i+1)), enveloped(header, "other", fmt.Sprint(i+1)))
 			}
-			r := run(t, service(t, execService(script, "    workers: 4\n    by_key: "+header+"\n")), in.String())
+			r := run(t, service(t, execService(script, "    workers: 4\n    keep_order: false\n    by_key: "+header+"\n")), in.String())
 			if got := payloadsByKey(t, r.out); r.status != 0 || len(got["done"]) != 20 {
 				t.Fatalf("got status %d and %q, want twenty:\n%s", r.status, r.out, r.err)
 			}
@@ -174,7 +174,7 @@ func TestStartupWarningsUseServiceFileNames(t *testing.T) {
 	file := service(t, `endpoints:
   in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, clean_start: false, session_expiry: 1h}}
 subscriptions:
-  - {from: in, name: orders, exec: {command: [cat]}, max_attempts: 3, backoff: {delays: [1h]}}
+  - {from: in, name: orders, exec: {command: [cat]}, max_attempts: 3, backoff: {delays: [1h]}, lossy: true}
 `)
 	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
 	for _, want := range []string{

@@ -73,6 +73,7 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
     options: {group: reader, replay: true}
     exec: [sh, -c, 'printf %s "$LONGSHORE_NAME $(cat) $LONGSHORE_HEADER_X_LONGSHORE_ATTEMPTS ${LONGSHORE_HEADER_X_LONGSHORE_REASON##*: }"']
     forward: {to: pipe, name: out}
+    lossy: true
 `)
 	const want = "dead.orders one 3 no stock\n"
 	if r := run(t, reader, ""); r.status != 0 || r.out != want {
@@ -241,7 +242,7 @@ func TestStartupErrors(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{
 			"no destination for copies",
-			"endpoints:\n  in: {transport: pipe, stdio: true}\nsubscriptions:\n  - {from: in, name: orders, forward: {to: in, name: x}}\n",
+			"endpoints:\n  in: {transport: pipe, stdio: true}\nsubscriptions:\n  - {from: in, name: orders, forward: {to: in, name: x}, lossy: true}\n",
 			"service.yaml:4:5: subscription orders of endpoint in: retry_to: there is no destination for copies",
 		},
 		{
@@ -297,8 +298,8 @@ subscriptions:`, filepath.Join(t.TempDir(), "orders.ss"))
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
 	r := run(t, service(t, endpoints+`
-  - {from: first, name: orders, options: {group: billing, replay: true}, forward: {to: pipe, name: billed}}
-  - {from: second, name: orders, options: {group: shipping, replay: true}, forward: {to: pipe, name: shipped}}
+  - {from: first, name: orders, options: {group: billing, replay: true}, forward: {to: pipe, name: billed}, lossy: true}
+  - {from: second, name: orders, options: {group: shipping, replay: true}, forward: {to: pipe, name: shipped}, lossy: true}
 `), "")
 	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["billed"]) != 1 || len(got["shipped"]) != 1 {
 		t.Errorf("got status %d and %v, want one message from each group:\n%s", r.status, got, r.err)

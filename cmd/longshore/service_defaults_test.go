@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	goservice "github.com/longshore-go/longshore/host/service"
-	"github.com/longshore-go/longshore/internal/app/doctor"
 	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
@@ -35,12 +34,11 @@ func TestServiceDefaultsGiveThePlanOfAGoService(t *testing.T) {
 	}
 }
 
-// explainFile returns the plan of a service file with service_defaults and an HTTP handler, without
+// explainFile returns the plan of a service file with a journal and an HTTP handler, without
 // the outcomes of HTTP statuses.
 func (s transportSetup) explainFile(t *testing.T, transport string) core.Table {
 	t.Helper()
 	file := service(t, fmt.Sprintf(`
-service_defaults: true
 journal: {path: unused.db}
 memory_budget: 0
 endpoints: {in: {transport: %s, stdio: %t, settings: %s}}
@@ -76,62 +74,20 @@ func (s transportSetup) explainGoService(t *testing.T, transport string) core.Ta
 func TestDrainLimitFlagOverridesServiceDefaults(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		defaults   bool
+		lossy      bool
 		flag, want string
 	}{
-		{false, "", "limit=none"},
-		{true, "", "limit=20s"},
-		{true, "--drain-limit=1h", "limit=1h0m0s"},
-		{true, "--drain-limit=0", "limit=none"},
+		{true, "", "limit=none"},
+		{false, "", "limit=20s"},
+		{false, "--drain-limit=1h", "limit=1h0m0s"},
+		{false, "--drain-limit=0", "limit=none"},
 	} {
-		fields := fmt.Sprintf("service_defaults: %t\njournal: {path: %q}", tt.defaults, filepath.Join(t.TempDir(), "journal.db"))
+		fields := fmt.Sprintf("defaults: {lossy: %t}\njournal: {path: %q}", tt.lossy, filepath.Join(t.TempDir(), "journal.db"))
 		s := start(t, service(t, fields+forwardingService), strings.Fields(tt.flag)...)
 		s.signal(t, syscall.SIGTERM)
 		s.wantExit(t, 0)
 		if len(s.log.Lines("host is shutting down", tt.want)) != 1 {
 			t.Errorf("%+v: the log has another limit:\n%s", tt, s.log)
 		}
-	}
-}
-
-func TestDoctorSuggestsServiceDefaultsOnlyIfTheyRemoveARisk(t *testing.T) {
-	t.Parallel()
-	const (
-		journal = "journal: {path: unused.db}"
-		group   = "options: {group: g}"
-		policy  = "max_attempts: 3, dead_letter: {to: f, name: dead}, on_undecodable: drop"
-	)
-	for _, tt := range []struct {
-		name, top, fields, want string
-		risks                   int
-	}{
-		{"no journal", "", group, "add service_defaults: true and journal: {path: FILE} at the top level", 2},
-		{"journal", journal, group, "add service_defaults: true at the top level", 2},
-		{"already set", journal + "\nservice_defaults: true", "", "", 1},
-		{"no risk", journal, group + ", " + policy, "", 0},
-		{"unrelated risk", journal, "retry: local, " + policy, "", 1},
-		{"defaults are ignored", "", group + ", no_defaults: true", "", 2},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			file := service(t, tt.top+"\nendpoints: {f: {transport: file, settings: {path: f.ss}}}\n"+
-				"subscriptions: [{from: f, name: a, exec: cat, "+tt.fields+"}]")
-			var report doctor.Report
-			if err := json.Unmarshal([]byte(expect(t, 0, "", "doctor", "--offline", "-o=json", file)), &report); err != nil {
-				t.Fatal(err)
-			}
-			if report.Risks != tt.risks {
-				t.Errorf("got %d risks, want %d: %v", report.Risks, tt.risks, report.Checks)
-			}
-			i := slices.IndexFunc(report.Checks, func(c doctor.Check) bool { return c.Name == "defaults" })
-			if suggested := i >= 0; suggested != (tt.want != "") {
-				t.Fatalf("got %v, want the suggestion %q", report.Checks, tt.want)
-			}
-			if i < 0 {
-				return
-			}
-			if c := report.Checks[i]; c.Risk || !strings.Contains(c.Detail, tt.want) || !strings.Contains(c.Detail, "must outlive the process") {
-				t.Errorf("got %+v, want a plain warning with %q and the journal's lifetime", c, tt.want)
-			}
-		})
 	}
 }

@@ -76,6 +76,7 @@ subscriptions:
     options: {filter: yes, retain_handling: always}
     exec: sh -c 'test "$LONGSHORE_ATTEMPT" = 2 && cat'
     max_attempts: 2
+    lossy: true
     retry_to: {to: broker, keep_name: true}
     forward: {to: broker, name_template: "devices/{name/2}/cmd", options: {retain: yes}}
 `)), new(logtest.Log)

@@ -105,7 +105,7 @@ func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
 endpoints:
   m: {transport: mqtt, settings: {url: "mqtt://`+l.Addr().String()+`", client_id: svc, clean_start: false, session_expiry: 1h}}
 subscriptions:
-  - {from: m, name: a/in, options: {group: g}, forward: {to: m, name: a/out}, max_attempts: 1}
+  - {from: m, name: a/in, options: {group: g}, forward: {to: m, name: a/out}, max_attempts: 1, lossy: true}
 `)
 	defer background(t, "host is ready", "run", file)(true)
 	session, _ := broker.Clients.Get("svc")
@@ -127,7 +127,7 @@ endpoints:
   z: {transport: zmq, settings: {pattern: queue, bind: "ipc://q", peer_wait: 10s, max_message: 1MB}}
   f: {transport: file, settings: {path: out.ss}}
 subscriptions:
-  - {from: z, name: jobs, forward: {to: f, name: done}, max_attempts: 1}
+  - {from: z, name: jobs, forward: {to: f, name: done}, max_attempts: 1, lossy: true}
 `)
 	expect(t, 0, "can listen on ipc://q", "doctor", file)
 	defer background(t, "host is ready", "run", file)(true)
@@ -142,7 +142,7 @@ func TestRequestPrintsEachReply(t *testing.T) {
 	disk := h.Endpoint("disk", host.Plugin{Name: "file", Path: plugin("file")}, map[string]any{"path": t.TempDir() + "/retries.ss"})
 	host.HandleReply(rpc.Subscription("greet"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 		return []byte(m.Header("word") + " " + string(m.Value)), nil
-	}, host.RetryTo(disk.To("greet")))
+	}, host.RetryTo(disk.To("greet")), host.Lossy())
 	ran := make(chan error)
 	go func() { ran <- h.Run(t.Context()) }()
 	t.Cleanup(func() { <-ran })

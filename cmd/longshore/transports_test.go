@@ -71,13 +71,13 @@ var transportSetups = map[string][]transportSetup{
 	},
 }
 
-// limitedPolicy returns a backoff rule. If s supports attempt limits, it adds MaxAttempts and DeadLetterTo.
+// limitedPolicy returns Lossy and a backoff rule. If s supports attempt limits, it adds MaxAttempts and DeadLetterTo.
 func (s transportSetup) limitedPolicy() []host.Rule {
 	backoff := host.Backoff(host.Constant(5 * time.Second))
 	if s.uncounted {
-		return []host.Rule{backoff}
+		return []host.Rule{host.Lossy(), backoff}
 	}
-	return []host.Rule{backoff, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Endpoint: "disk", Name: "dead"})}
+	return []host.Rule{host.Lossy(), backoff, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Endpoint: "disk", Name: "dead"})}
 }
 
 // explain returns the host's Explain table for one subscription on the real plugin. It does not connect.
@@ -128,7 +128,7 @@ func TestSummaryFitsOnEveryTransport(t *testing.T) {
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			for _, s := range transportSetups[transport] {
-				checkSummaries(t, s.explain(t, transport, nil).Summary())
+				checkSummaries(t, s.explain(t, transport, []host.Rule{host.Lossy()}).Summary())
 				checkSummaries(t, s.explain(t, transport, s.limitedPolicy()).Summary())
 				summary := s.explain(t, transport, s.limitedPolicy(), host.WithJournal(j)).Summary()
 				checkSummaries(t, summary)

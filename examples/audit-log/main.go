@@ -11,16 +11,20 @@
 //	export LONGSHORE_PLUGIN_DIR=$PWD/bin
 //	go run ./examples/audit-log record /tmp/audit.ss < examples/audit-log/actions.txt
 //	go run ./examples/audit-log read /tmp/audit.ss mail
+//
+// Each group keeps its retries and dead letters in its own journal, FILE.GROUP.db.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"os"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 	pipe "github.com/longshore-go/longshore/plugins/pipe/settings"
 )
@@ -32,17 +36,29 @@ type Action struct {
 }
 
 func main() {
-	h := host.New()
-	switch args := os.Args[1:]; {
-	case len(args) == 2 && args[0] == "record":
-		record(h, args[1])
-	case len(args) == 3 && args[0] == "read":
-		read(h, args[1], args[2], os.Stdout)
-	default:
-		log.Fatal("usage: audit-log record FILE, or audit-log read FILE GROUP")
-	}
-	if err := host.RunUntilSignal(context.Background(), h); err != nil {
+	if err := run(os.Args[1:]); err != nil {
 		log.Fatal(err)
+	}
+}
+
+func run(args []string) error {
+	switch {
+	case len(args) == 2 && args[0] == "record":
+		h := host.New()
+		record(h, args[1])
+		return host.RunUntilSignal(context.Background(), h)
+	case len(args) == 3 && args[0] == "read":
+		path, group := args[1], args[2]
+		j, err := journal.Open(path + "." + group + ".db")
+		if err != nil {
+			return err
+		}
+		defer j.Close()
+		h := host.New(host.WithJournal(j))
+		read(h, path, group, os.Stdout)
+		return host.RunUntilSignal(context.Background(), h)
+	default:
+		return errors.New("usage: audit-log record FILE, or audit-log read FILE GROUP")
 	}
 }
 

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
 )
 
 // recorder starts the example's record service, with test brokers in place of the pipe and the file.
@@ -62,7 +64,12 @@ func TestActionIsNotPrintedWhileTheLogIsUnavailable(t *testing.T) {
 // reader runs the example's read service until it ends. The test broker stores the group's position.
 func reader(t *testing.T, audit *hosttest.Broker, out io.Writer) {
 	t.Helper()
-	h := host.New(audit.Replace(), hosttest.Logger(t))
+	j, err := journal.Open(filepath.Join(t.TempDir(), "mail.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
+	h := host.New(audit.Replace(), host.WithJournal(j), hosttest.Logger(t))
 	read(h, "audit.ss", "mail", out)
 	if err := hosttest.Start(t, h, audit).Ended(); err != nil {
 		t.Error(err)
@@ -100,7 +107,7 @@ func (j *failingWriter) Write(p []byte) (int, error) {
 	return j.Builder.Write(p)
 }
 
-func TestEntryIsRedeliveredUntilItIsPrinted(t *testing.T) {
+func TestEntryIsRetriedUntilItIsPrinted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		audit := hosttest.NewBroker()
 		audit.Source("actions", hosttest.Group())

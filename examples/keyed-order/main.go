@@ -7,7 +7,8 @@
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/keyed-order pulsar://127.0.0.1:6650
 //
-// The consumers share this process, but each has its own plugin.
+// The consumers share this process, but each has its own plugin. Each also keeps its retries
+// and dead letters in its own journal, in the working directory.
 package main
 
 import (
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	pulsar "github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -49,7 +51,12 @@ func main() {
 func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) error {
 	entries := make(chan Entry)
 	for _, name := range []string{"north", "south"} {
-		h := host.New()
+		j, err := journal.Open("keyed-order-" + name + ".db")
+		if err != nil {
+			return err
+		}
+		defer j.Close()
+		h := host.New(host.WithJournal(j))
 		consumer(h, url, name, entries)
 		stop, err := serve(ctx, h)
 		if err != nil {
@@ -57,7 +64,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 		}
 		defer stop()
 	}
-	h := host.New()
+	h := host.New() // a host that only publishes needs no journal
 	fleet := h.Endpoint("fleet", host.Plugin{Name: "pulsar"}, pulsar.Settings{URL: url})
 	publisher := host.To[string](h, fleet.To(reports))
 	stop, err := serve(ctx, h)
@@ -110,6 +117,7 @@ func consumer(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
 		Subscription: "consumers",
 		Type:         pulsar.TypeKeyShared, // each key goes to one consumer, in order
 	}))
+	// Handle four ships at a time. If a report fails, the later reports of its ship wait for the retry.
 	host.Handle(in, func(ctx context.Context, m *host.Message[string]) error {
 		time.Sleep(rand.N(5 * time.Millisecond)) // simulate work
 		select {
@@ -118,7 +126,7 @@ func consumer(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}, host.Workers(4), host.ByKey()) // four ships at a time, and one report of each
+	}, host.Workers(4), host.ByKey(), host.KeepOrder())
 }
 
 // serve starts a host, waits until it is ready and returns a function that stops it.

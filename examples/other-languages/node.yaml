@@ -1,5 +1,4 @@
 # node.yaml
-service_defaults: true
 journal: {postgres: "${env:DATABASE_URL}", service: billing}
 endpoints:
   broker: {transport: postgres, settings: {url: "${env:DATABASE_URL}"}}

@@ -1,5 +1,4 @@
 # python.yaml
-service_defaults: true
 journal: {postgres: "${env:DATABASE_URL}", service: words}
 endpoints:
   broker: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883"}}

@@ -1,5 +1,4 @@
 # sidecar.yaml
-service_defaults: true
 journal: {postgres: "${env:DATABASE_URL}", service: shipping}
 endpoints:
   broker: {transport: postgres, settings: {url: "${env:DATABASE_URL}"}}

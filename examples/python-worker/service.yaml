@@ -1,7 +1,6 @@
 # Handles every input line with one long-running Python process.
 #
-#   bin/longshore run examples/python-worker/service.yaml < examples/filter/words.txt
-service_defaults: true
+#   bin/longshore run examples/python-worker/service.yaml < examples/python-worker/words.txt
 journal: {path: words.db}
 endpoints:
   lines: {transport: pipe, stdio: true, settings: {plain_input: true, plain_output: true}}

@@ -7,7 +7,8 @@
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/queue-workers
 //
 // The hosts share this process. Separate services would use a fixed address, such as
-// tcp://producer:5557.
+// tcp://producer:5557. Each worker keeps its retries and dead letters in its own journal, in the
+// working directory.
 package main
 
 import (
@@ -20,6 +21,7 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -43,7 +45,7 @@ func main() {
 
 // run sends jobs to the workers and prints how many each completed.
 func run(ctx context.Context, jobs int, workers ...string) error {
-	h := host.New()
+	h := host.New() // a host that only publishes needs no journal
 	queue := h.Endpoint("queue", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue,
 		Bind:    "tcp://127.0.0.1:0", // a free port
@@ -57,7 +59,12 @@ func run(ctx context.Context, jobs int, workers ...string) error {
 
 	done := make(chan report)
 	for _, name := range workers {
-		w := host.New()
+		j, err := journal.Open("queue-workers-" + name + ".db")
+		if err != nil {
+			return err
+		}
+		defer j.Close()
+		w := host.New(host.WithJournal(j))
 		work(w, name, queue.Addresses()[0], done)
 		stop, err := serve(ctx, w)
 		if err != nil {
@@ -77,11 +84,7 @@ func work(h *host.Host, name, address string, done chan<- report) {
 	jobs := h.Endpoint("jobs", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Connect: []string{address},
 	})
-	// The producer only sends, so each worker has its own queue for retries.
-	retries := h.Endpoint("retries", host.Plugin{Name: "zmq"}, settings.Settings{
-		Pattern: settings.PatternQueue, Bind: "tcp://127.0.0.1:0",
-	})
-	handle := func(ctx context.Context, m *host.Message[Job]) error {
+	host.Handle(jobs.Subscription("jobs"), func(ctx context.Context, m *host.Message[Job]) error {
 		if m.Value.Number == 7 && m.Attempt() == 1 {
 			return errors.New("the tool broke") // a plain error is a retry
 		}
@@ -91,9 +94,7 @@ func work(h *host.Host, name, address string, done chan<- report) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-	host.Handle(jobs.Subscription("jobs"), handle, host.MaxAttempts(3), host.RetryTo(retries.To("jobs")))
-	host.Handle(retries.Subscription("jobs"), handle, host.MaxAttempts(3))
+	})
 }
 
 // awaitWorkers waits until the given number of workers have answered a probe.

@@ -6,7 +6,6 @@
 #   REDIS_ADDRESS=127.0.0.1:6379 bin/longshore run examples/redis-transport/service.yaml
 #   redis-cli XRANGE orders.done - +
 #   redis-cli XRANGE orders.dead - +
-service_defaults: true
 journal: {path: bakery.db}
 endpoints:
   shop: {transport: redis, settings: {address: '${env:REDIS_ADDRESS}', group: bakery, hold: 10s}}

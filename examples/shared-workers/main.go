@@ -5,6 +5,8 @@
 //
 //	make build
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/shared-workers mqtt://127.0.0.1:1883
+//
+// Each process keeps its retries and dead letters in its own journal, in the working directory.
 package main
 
 import (
@@ -22,6 +24,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -62,7 +65,12 @@ func main() {
 
 // run sends jobs to the workers and prints the results.
 func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
-	h := host.New()
+	j, err := journal.Open("shared-workers-producer.db")
+	if err != nil {
+		return err
+	}
+	defer j.Close()
+	h := host.New(host.WithJournal(j))
 	done := make(chan Report)
 	publisher := producer(h, url, done)
 	stop, err := serve(ctx, h)
@@ -122,13 +130,18 @@ func producer(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Jo
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}, host.MaxAttempts(3))
+	})
 	return host.To[Job](h, broker.To("jobs"))
 }
 
 // worker handles jobs until shutdown.
 func worker(ctx context.Context, url mqtt.URL, name string) error {
-	h := host.New()
+	j, err := journal.Open("shared-workers-" + name + ".db")
+	if err != nil {
+		return err
+	}
+	defer j.Close()
+	h := host.New(host.WithJournal(j))
 	work(h, url, name, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
 	stop, err := serve(ctx, h)
 	if err != nil {
@@ -161,7 +174,7 @@ func work(h *host.Host, url mqtt.URL, name string, die func()) {
 		}
 		// The broker confirms the report before the job is acked.
 		return done.PublishWith(m, Report{name, m.Value.Number, m.Attempt(), redelivered})
-	}, host.MaxAttempts(3), host.Publishes(done))
+	}, host.Publishes(done))
 }
 
 // serve starts a host, waits until it is ready and returns a function that stops it.

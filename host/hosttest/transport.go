@@ -56,3 +56,11 @@ func (t *fakeTransport) Began(endpoint string, g process.Generation) {
 
 // Repeatable implements hostlink.Repeatable.
 func (*fakeTransport) Repeatable(hostlink.Token) {}
+
+// IsPlaceholder implements hostlink.Placeholder. It reports whether the test has left the subscription's
+// capabilities at their default.
+func (t *fakeTransport) IsPlaceholder(_ hostlink.Token, subscription string) bool {
+	t.broker.mu.Lock()
+	defer t.broker.mu.Unlock()
+	return len(t.source) == 0 && t.broker.sources[subscription] == nil && t.broker.sources[Rest] == nil
+}

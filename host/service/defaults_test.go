@@ -129,7 +129,8 @@ func TestRulesOverrideTheDefaults(t *testing.T) {
 		"time limit":               {nil, []host.Rule{host.MaxElapsed(19500 * time.Millisecond), second}, 21, 1, 0},
 		"time and attempt limits":  {nil, []host.Rule{host.MaxElapsed(time.Hour), host.MaxAttempts(3), second}, 3, 1, 0},
 		"dead-letter destination":  {nil, []host.Rule{host.DeadLetterTo(core.Destination{Name: "dead"}), second}, 10, 0, 1},
-		"no defaults, one attempt": {nil, []host.Rule{host.NoDefaults(), host.MaxAttempts(1)}, 1, 0, 0},
+		"no defaults, one attempt": {nil, []host.Rule{host.NoDefaults(), host.MaxAttempts(1)}, 1, 1, 0},
+		"lossy, one attempt":       {nil, []host.Rule{host.Lossy(), host.MaxAttempts(1)}, 1, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -192,7 +193,7 @@ func TestRetryOfAPausedSubscriptionIsOverdue(t *testing.T) {
 
 func TestStoredCopyShowsTheHandlersErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFailing(t, hosttest.Session(), nil, host.NoDefaults(), host.Backoff(host.Delays(time.Second, time.Hour).Jitter(0)))
+		f := newFailing(t, hosttest.Session(), nil, host.Lossy(), host.Backoff(host.Delays(time.Second, time.Hour).Jitter(0)))
 		hosttest.Start(t, f.host, f.Broker)
 		f.Deliver("orders", hosttest.JSON(1))
 		time.Sleep(time.Minute)

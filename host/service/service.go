@@ -6,7 +6,7 @@
 //		service.Service{Name: "orders", Journal: "orders.db", Register: register}.Main()
 //	}
 //
-// It opens the journal, and applies [host.WithServiceDefaults]: ten attempts with backoff, local retries on most
+// It opens the journal, which brings the service defaults: ten attempts with backoff, local retries on most
 // transports, stored dead letters and a shutdown timeout. It fits the container's memory limit; see
 // [host.WithMemoryBudget]. It serves health checks, metrics and the web console if given an address,
 // exports telemetry as the standard OTEL_* variables say, and shuts down on a signal.

@@ -71,5 +71,10 @@ type Scheduled struct {
 // deliveries then does not depend on the speed of the machine.
 type Repeatable interface{ Repeatable(Token) }
 
-// Token prevents transports outside this module from implementing Repeatable.
+// Placeholder is a test's transport that can replace a source without knowing its capabilities.
+type Placeholder interface {
+	IsPlaceholder(_ Token, subscription string) bool
+}
+
+// Token prevents transports outside this module from implementing Repeatable and Placeholder.
 type Token struct{}

@@ -78,8 +78,8 @@
 //
 // # Caveats
 //
-// Only one process can write to a path at a time. Without a group, retries append
-// copies to the file, and the next replay reads them too.
+// Only one process can write to a path at a time. Without a group or local retries, a retry
+// appends a copy to the file, and the next replay reads it too. A journal makes retries local by default.
 //
 // Within one service, read and write a file through the same endpoint. The startup checks cannot
 // detect a dead-letter loop between two endpoints.

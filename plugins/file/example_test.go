@@ -29,7 +29,7 @@ func Example_replayFromTime() {
 	host.Handle(calls, func(_ context.Context, m *host.Message[[]byte]) error {
 		perDay[m.Published().UTC().Format(time.DateOnly)]++
 		return nil
-	})
+	}, host.Lossy()) // a report can skip a bad record, which stays in the file
 	if err := h.Run(context.Background()); err != nil {
 		fmt.Println(err)
 	}

@@ -3,9 +3,9 @@
 // Package rabbitmq is the RabbitMQ transport, built on amqp091-go.
 //
 // A name is either a queue, such as orders, or an exchange and a routing key, such as
-// events/order.created. Quorum queues count deliveries, so the host retries a message by requeuing
-// it. Classic queues do not, so with an attempt limit the host retries by publishing a copy that
-// carries the count.
+// events/order.created. With a journal, retries are local by default. Without one, the host requeues
+// a message on a quorum queue, which counts deliveries. Classic queues do not, so with an attempt limit
+// the host retries by publishing a copy that carries the count.
 //
 // # Header format
 //
@@ -25,7 +25,8 @@
 // Without local retries, a delayed retry from a quorum queue waits unacked, so the delay must be
 // shorter than the consumer timeout. Startup refuses an attempt limit above the delivery limit. If
 // there is no attempt limit, retries are local. A message that runs out of attempts and has no
-// dead-letter destination is rejected, so that a dead-letter exchange gets it.
+// dead-letter destination is rejected, so that a dead-letter exchange gets it. Startup refuses
+// a subscription with no journal, dead-letter destination or dead_letter_exchange option, unless it is lossy.
 //
 // Without a journal, a message that waits for its destination or for a local retry is republished
 // to the end of its queue when it nears the delivery limit. Under KeepOrder, so are the messages

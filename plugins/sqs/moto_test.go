@@ -37,9 +37,14 @@ type fixture struct {
 	aws *host.Endpoint
 }
 
-func newFixture(t *testing.T, opts ...host.Option) *fixture {
+// newFixture returns a fixture with a lossy host, and makes the test parallel.
+func newFixture(t *testing.T) *fixture {
 	t.Parallel()
-	f := &fixture{Service: servicetest.New(t, opts...), t: t, url: motoServer.Server(t).URL}
+	return fixtureOf(t, servicetest.New(t))
+}
+
+func fixtureOf(t *testing.T, s *servicetest.Service) *fixture {
+	f := &fixture{Service: s, t: t, url: motoServer.Server(t).URL}
 	f.aws = f.Endpoint("aws", host.Plugin{InProcess: New()}, moto.Settings(f.url))
 	return f
 }
@@ -177,9 +182,10 @@ func TestFailingMessageEndsInTheQueueOfTheRedrivePolicy(t *testing.T) {
 }
 
 func TestDelaysThatSQSLacksWaitInTheJournal(t *testing.T) {
+	t.Parallel()
 	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
 	check(t, err)
-	f := newFixture(t, host.WithJournal(j), host.WithServiceDefaults())
+	f := fixtureOf(t, servicetest.NewLossless(t, host.WithJournal(j)))
 	f.CloseAtExit(j)
 	ordered, _ := f.queue(".fifo", nil)
 	plain, url := f.queue("", nil)

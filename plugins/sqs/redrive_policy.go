@@ -44,7 +44,7 @@ func (p redrivePolicy) check(source pluginapi.Registration) *pluginapi.Finding {
 	switch {
 	case p.maxReceives == 0 && !source.KeepsDeadLetters:
 		return &pluginapi.Finding{
-			Risk: true, Message: "the queue has no redrive policy, so dead letters are discarded",
+			Risk: true, Option: "dead_letter", Message: "the queue has no redrive policy, so dead letters are discarded",
 			Fix: "give it one, or give the subscription a dead-letter destination",
 		}
 	case p.maxReceives > 0 && source.Attempts > p.maxReceives:

@@ -27,7 +27,7 @@ func Example_fanOut() {
 	host.Handle(in.Subscription("sport."), func(_ context.Context, m *host.Message[string]) error {
 		received <- m.Name() + ": " + m.Value
 		return nil
-	}, host.MaxAttempts(1)) // retries would need RetryTo or LocalRetries
+	}, host.Lossy(), host.MaxAttempts(1)) // discard news that fails; host.WithJournal would keep it
 	stopSubscriber, err := hosttest.Serve(subscriber)
 	if err != nil {
 		log.Fatal(err)

@@ -3,8 +3,8 @@
 // Package compat_test checks that today's code reads the files of earlier releases.
 //
 // Each directory in testdata/releases was written by that release's own code; see make
-// baseline. The files in testdata/services have been valid since commit 5efd7c5. Neither may
-// be edited.
+// baseline, and may not be edited. The files in testdata/services were written for commit 5efd7c5.
+// They may change only by an upgrade step in the changelog.
 package compat_test
 
 import (

@@ -30,6 +30,7 @@ type earlierRelease struct {
 	name         string // its tag or commit
 	queueSchema  int
 	ignoresMoves bool
+	hasDefaults  bool // it has the service defaults, if the file asks for them
 	ignoresWaits bool // it predates retries that await a destination, and needs SQLite format 5
 }
 
@@ -37,6 +38,7 @@ var earlierReleases = []earlierRelease{
 	{name: "e1704c4b", queueSchema: 1, ignoresMoves: true, ignoresWaits: true},
 	{name: "2fb84b73", queueSchema: 2, ignoresWaits: true},
 	{name: "5af14141", queueSchema: 4},
+	{name: "ba1f6d58", queueSchema: 4, hasDefaults: true},
 }
 
 // rolloutFile is the service file of a replica whose journal and queue share a database. Its small prefetch
@@ -54,18 +56,25 @@ subscriptions:
     window: {messages: 2}
     retry: local
     backoff: {first: 24h, max: 24h, jitter: 0}
-    max_attempts: 10
-    dead_letter: {store: true}
+%[3]s
 `
+
+// serviceFile returns a file that both the release and today's build can run.
+func (r earlierRelease) serviceFile(url, handler string) string {
+	if r.hasDefaults {
+		return fmt.Sprintf(rolloutFile, url, handler, "service_defaults: true")
+	}
+	return fmt.Sprintf(rolloutFile, url, handler, "defaults: {max_attempts: 10, dead_letter: {store: true}}")
+}
 
 func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	for _, release := range earlierReleases {
 		t.Run(release.name, func(t *testing.T) {
 			programs := buildRelease(t, release.name, "postgres")
 			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
-			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
+			t.Run("stored error", func(t *testing.T) { checkStoredError(t, release, programs) })
 			if release.ignoresWaits {
-				t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
+				t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, release, programs) })
 				t.Run("rolled back gateway", func(t *testing.T) { checkRolledBackGateway(t, programs) })
 			}
 		})
@@ -81,7 +90,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	t.Cleanup(server.Close)
 
 	// The previous release creates both schemas, and keeps running while today's build migrates them.
-	previous := startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL+"/previous"))
+	previous := startReplica(t, programs, release.serviceFile(url, server.URL+"/previous"))
 	// The previous release holds leases during the migration, because the handler waits for both replicas.
 	handler.startRound(1, 2)
 	q := openQueue(t, url)
@@ -96,7 +105,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	publish(want[:ordersPerRound])
 	waittest.Until(t, "the previous release has leases", func() bool { return q.rows("SELECT count(lease) FROM longshore_queue.deliveries") != "(0)" })
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", release.queueSchema))
-	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
+	today := startReplica(t, bin, release.serviceFile(url, server.URL+"/today"))
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", len(migrationDigests(t))))
 	admin := openPostgres(t, q.pool).Admin()
 	awaitRound := func(round int) {
@@ -145,7 +154,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 }
 
 // An earlier release must not mistake a retry's stored error for a header, and forward it.
-func checkStoredError(t *testing.T, programs string) {
+func checkStoredError(t *testing.T, release earlierRelease, programs string) {
 	url := postgres.New(t, "fsync=off").Database(t)
 	q := openQueue(t, url)
 	q.publish(order("order for round 1", "k"))
@@ -161,7 +170,7 @@ func checkStoredError(t *testing.T, programs string) {
 	handler.startRound(1, 1)
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL))
+	startReplica(t, programs, release.serviceFile(url, server.URL))
 	waittest.Until(t, "the order is shipped", func() bool { return q.rows("SELECT topic FROM longshore_queue.messages") == "(shipped)" })
 	q.wantRows(withError, "")
 	wantSampleHeaders(t, q.next(q.join("shipped", "test")).Message.Headers)

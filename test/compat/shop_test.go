@@ -74,7 +74,7 @@ func newShop(t *testing.T, j host.Journal, admin journal.Inspector) *shop {
 	host.Handle(s.bus.Subscription("emails"), s.handle,
 		host.RetryTo(s.bus.To("emails/retry")), later, host.MaxAttempts(3), host.StoreDeadLetters())
 	host.Handle(s.bus.Subscription("audits"), s.handle,
-		host.DeadLetterTo(s.bus.To("audits/dead")))
+		host.MaxAttempts(1), host.DeadLetterTo(s.bus.To("audits/dead")))
 	host.Handle(s.bus.Subscription("invoices"), s.handle,
 		host.LocalRetries(), later, host.MaxAttempts(3), host.StoreDeadLetters())
 	host.Handle(s.bus.Subscription("accounts"), s.handle,

@@ -19,7 +19,7 @@ import (
 )
 
 // checkWaitingEntries runs an earlier release's CLI and replica on retries that wait for a destination to recover.
-func checkWaitingEntries(t *testing.T, programs string) {
+func checkWaitingEntries(t *testing.T, release earlierRelease, programs string) {
 	ctx, cli := t.Context(), filepath.Join(programs, "longshore")
 	url := postgres.New(t, "fsync=off").Database(t)
 	command(t, cli, "journal", "migrate", url)
@@ -60,7 +60,7 @@ func checkWaitingEntries(t *testing.T, programs string) {
 	handler.startRound(1, 1)
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL))
+	startReplica(t, programs, release.serviceFile(url, server.URL))
 	waittest.Until(t, "two entries have succeeded, and the failed one has its backoff", func() bool {
 		all, err := j.Admin().LocalStats(ctx)
 		check(t, err)

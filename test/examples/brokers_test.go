@@ -39,7 +39,7 @@ func TestExamplesOverBrokers(t *testing.T) {
 		{"keyed-order", []string{pulsar.URL()}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			out, log := run(t, "../..", "", append([]string{tt.name}, tt.args...)...)
+			out, log := run(t, t.TempDir(), "", append([]string{tt.name}, tt.args...)...)
 			compare(t, tt.name, out, log)
 		})
 	}

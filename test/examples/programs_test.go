@@ -17,7 +17,7 @@ func TestQuickstartProgram(t *testing.T) {
 
 func TestQueueWorkers(t *testing.T) {
 	t.Parallel()
-	out, log := run(t, "../..", "", "queue-workers")
+	out, log := run(t, t.TempDir(), "", "queue-workers")
 	compare(t, "queue-workers", out, log)
 }
 

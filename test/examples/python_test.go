@@ -19,6 +19,6 @@ func TestPythonWorker(t *testing.T) {
 	if err := os.Symlink(examples, filepath.Join(dir, "examples")); err != nil {
 		t.Fatal(err)
 	}
-	out, log := run(t, dir, "../../examples/filter/words.txt", "longshore", "run", "examples/python-worker/service.yaml")
+	out, log := run(t, dir, "../../examples/python-worker/words.txt", "longshore", "run", "examples/python-worker/service.yaml")
 	compare(t, "python-worker", out, log)
 }

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -75,9 +76,13 @@ func (r *Report) addDestinations(results []probe.Result, format func(host.Findin
 			name, kind = sourceCheck, "missing"
 		}
 		switch {
-		case result.Missing, result.Doubtful:
+		case result.Missing, result.Doubtful, result.Refused:
 			for _, u := range result.Uses {
 				f := host.Finding{Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places, Message: result.Message, Fix: result.Fix}
+				if result.Refused {
+					r.Add(name, "", errors.New(format(f)))
+					continue
+				}
 				c := Check{Name: name, Status: "warn", Detail: format(f)}
 				if result.Missing {
 					c.Risk, c.RiskName = true, riskName(u.Endpoint, u.Subscription, kind)

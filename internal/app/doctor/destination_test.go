@@ -141,7 +141,7 @@ func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
 		{olderTransport{transport(sourceFinder{})}, "missing", "ok endpoint e connected to test; subscriptions were not checked", false},
 	} {
 		r := checkWith(t, test.transport, false, func(_ *host.Host, e *host.Endpoint) {
-			host.Handle(e.Subscription(test.name), func(context.Context, *host.Message[[]byte]) error { return nil })
+			host.Handle(e.Subscription(test.name), func(context.Context, *host.Message[[]byte]) error { return nil }, host.Lossy())
 		})
 		last := r.Checks[len(r.Checks)-1]
 		fails := strings.Contains(fmt.Sprint(r.Err(true)), "topic or queue does not exist")

@@ -25,7 +25,12 @@ type Fixed struct {
 	Uses   []Use
 	// Subscribed reports that the service also subscribes to the destination.
 	Subscribed bool
+	// NoDeadLetterQueue is the startup error if the source has no dead-letter queue, or nil if it needs none.
+	NoDeadLetterQueue *Refusal
 }
+
+// Refusal says why a service cannot start. Its fields are those of host.Finding.
+type Refusal struct{ Message, Fix string }
 
 // Use is a rule or publisher that names a destination. Its fields are those of host.Finding.
 type Use struct {
@@ -41,7 +46,9 @@ type Result struct {
 	Missing bool
 	// Doubtful reports that the destination may refuse or discard messages.
 	Doubtful bool
-	// Message and Fix describe a missing or doubtful destination.
+	// Refused reports that the service cannot start on this source.
+	Refused bool
+	// Message and Fix describe a missing, doubtful or refused destination.
 	Message, Fix string
 	// Err is set if the plugin could not check the destination.
 	Err error
@@ -84,6 +91,8 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 		}
 		result.Missing = true
 		result.Message, result.Fix, _ = strings.Cut(fault.Error(), "; ") // a plugin's fault has no field for its fix
+	case r.GetRisk().GetOption() == "dead_letter" && d.NoDeadLetterQueue != nil: // see pluginapi.SourceFinder
+		result.Refused, result.Message, result.Fix = true, d.NoDeadLetterQueue.Message, d.NoDeadLetterQueue.Fix
 	case r.GetRisk() != nil:
 		result.Missing, result.Message, result.Fix = true, r.GetRisk().GetMessage(), r.GetRisk().GetFix()
 	case r.GetWarning() != nil:

@@ -32,7 +32,7 @@ broker connections and destinations. Run it as the service's user, in its workin
 directory.
 
 It also names risks: known ways in which a configuration can lose messages or
-multiply retries. It suggests service_defaults: true if that would remove one.
+multiply retries.
 In CI, use --strict --offline.
 
 Each risk ends with its name, such as shop/orders:forward. To keep a risk and
@@ -109,7 +109,6 @@ func (a *App) diagnose(ctx context.Context, path string, s doctor.Service, stric
 	if !s.Offline {
 		checkHTTPHandlers(ctx, report, f, s.Timeout)
 	}
-	suggestServiceDefaults(ctx, report, f)
 	report.Accept(accepted)
 	return report, report.Err(strict)
 }

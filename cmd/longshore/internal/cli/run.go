@@ -43,9 +43,14 @@ With types, each type of message has its own handler; see docs/reference/service
 
 A command reads the payload from standard input. Its environment includes
 LONGSHORE_NAME, LONGSHORE_ATTEMPT, LONGSHORE_ENDPOINT, LONGSHORE_SUBSCRIPTION and
-LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, 65 to drop or 70 to
+LONGSHORE_HEADER_<NAME> for each header. Exit with 0 to ack, or with 65 or 70 to
 dead-letter the message. Other statuses retry it. See docs/reference/handlers.md for the
 worker protocol and the outcomes of HTTP statuses.
+
+With a journal, a failed message gets ten attempts and then becomes a stored dead
+letter. Without one, a subscription needs dead_letter, a dead-letter queue at
+its broker, or lossy: true. Standard input needs none of these: each line gets
+one attempt, and a line that fails stops the run with status 6.
 
 The service exits when all its subscriptions reach the end of their input. On
 SIGINT or SIGTERM it stops reading and finishes in-flight messages. Waiting
@@ -75,7 +80,7 @@ keeps its usual status.
 				}
 			}
 			var opts []host.Option
-			if cmd.Flags().Changed("drain-limit") { // even 0 overrides service_defaults
+			if cmd.Flags().Changed("drain-limit") { // even 0 overrides the default
 				opts = append(opts, host.WithDrainLimit(drain))
 			}
 			if stayUp {
@@ -88,7 +93,7 @@ keeps its usual status.
 			return err
 		},
 	}
-	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries, or 0 for none (default: 20s with service_defaults, otherwise none)")
+	durationFlag(cmd, &drain, "drain-limit", 0, "shutdown timeout for in-flight messages and waiting retries, or 0 for none (default: 20s with a journal, otherwise none)")
 	cmd.Flags().BoolVar(&stayUp, "stay-up", false, "keep running after all input has ended")
 	cmd.Flags().IntVar(&configStatus, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
 	server = a.addAdminFlags(cmd)

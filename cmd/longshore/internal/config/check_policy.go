@@ -70,7 +70,7 @@ func (c *checker) checkBackoff(path string, b *Backoff) {
 		}
 	}
 	fix := "add a delay above 0s, or remove backoff to retry immediately"
-	if c.file.ServiceDefaults {
+	if c.file.Journal != nil {
 		fix = "add a delay above 0s, such as 1ms"
 	}
 	c.fail(path+".delays", fix, "lists no delay")

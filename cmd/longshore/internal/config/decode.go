@@ -219,6 +219,8 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			fix = "move it to a subscription, because it cannot be a default"
 		} else if v.Type() == reflect.TypeFor[Handler]() && isSubscriptionField(key.Value) {
 			fix = "move it to the subscription, because all types share it"
+		} else if v.Type() == reflect.TypeFor[File]() && slices.Contains(names(fieldsOf(reflect.TypeFor[Policy]())), key.Value) {
+			fix = "move it to a subscription, or under defaults"
 		} else if len(d.problems) < maxSuggestions {
 			fix = didYouMean(key.Value, names(fields))
 		}

@@ -84,10 +84,10 @@ func (f *File) IsLossy(s *Subscription) bool {
 	return lossy != nil && *lossy
 }
 
-// HasServiceDefaults reports whether service_defaults applies to s.
-func (f *File) HasServiceDefaults(s *Subscription) bool { return f.ServiceDefaults && !s.NoDefaults }
+// HasServiceDefaults reports whether the defaults that come with a journal apply to s.
+func (f *File) HasServiceDefaults(s *Subscription) bool { return f.Journal != nil && !f.IsLossy(s) }
 
-// HasRetryLimit reports whether max_attempts, max_elapsed or service_defaults applies to s.
+// HasRetryLimit reports whether max_attempts, max_elapsed or the service defaults apply to s.
 func (f *File) HasRetryLimit(s *Subscription) bool {
 	limited := s.MaxAttempts > 0 || s.MaxElapsed > 0 || f.HasServiceDefaults(s)
 	f.eachDefaults(s, func(_ string, d *Defaults) { limited = limited || d.MaxAttempts > 0 || d.MaxElapsed > 0 })

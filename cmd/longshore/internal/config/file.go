@@ -14,9 +14,9 @@ import (
 type File struct {
 	ServiceName     string               `json:"name" env:"true" doc:"The service's name in the console and in OpenTelemetry."`
 	Endpoints       map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
-	ServiceDefaults bool                 `json:"service_defaults" doc:"Use the defaults of Go package service: ten attempts with backoff, local retries, stored dead letters and a 20s shutdown timeout. It needs a journal. Other fields override these defaults."`
+	ServiceDefaults bool                 `json:"service_defaults" doc:"Not needed, because a journal turns on the service defaults. With a journal it cannot be false: set lossy instead."`
 	Defaults        *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
-	Journal         *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
+	Journal         *Journal             `json:"journal" doc:"Keep retries, dead letters and failed publishes in a file or in PostgreSQL. It turns on the service defaults: ten attempts with backoff, local retries on most transports, stored dead letters and a 20s shutdown timeout."`
 	MemoryBudget    *int64               `json:"memory_budget" format:"size" env:"true" doc:"Memory for the service and its plugins together, such as 256MiB, or 0 for no budget. Default: the container's limit, or else GOMEMLIMIT for each process." min:"0" without:"the default"`
 	PublishWindow   *PublishWindow       `json:"publish_window" doc:"Limit on each endpoint's unconfirmed publishes. Lower it for a slow link. A quarter is reserved for retry copies and dead letters. Up to 16 slow destinations each get a further window of this size."`
 	Secrets         map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. They can be in UTF-8 or UTF-16. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
@@ -67,7 +67,7 @@ type Subscription struct {
 	RetryTo *RetryTo `json:"retry_to" doc:"Destination for retry copies. It overrides a default retry: local. If the transport can neither requeue nor publish to the subscription, set this, retry: local or a journal."`
 
 	Policy
-	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults, and the policy of service_defaults."`
+	NoDefaults bool `json:"no_defaults" doc:"Ignore top-level and endpoint defaults. The defaults that come with a journal still apply."`
 	Paused     bool `json:"paused" doc:"Validate and open the subscription, but read no messages. A source such as MQTT drops them once its queue is full."`
 }
 

@@ -56,11 +56,13 @@ func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	d.inputUnavailable = d.inputUnavailable || reference.MatchString(n.Value)
 }
 
-// checkJournal checks that there is a journal if service_defaults needs one, and that its fields
+// checkJournal checks that service_defaults agrees with the journal, and that the journal's fields
 // belong to one kind of journal.
 func (c *checker) checkJournal() {
 	if c.file.ServiceDefaults {
 		c.requireJournal("service_defaults")
+	} else if c.has("service_defaults") && c.has("journal") {
+		c.fail("service_defaults", "remove it; to discard failed messages, replace it with defaults: {lossy: true}", "cannot be false with a journal")
 	}
 	switch file, postgres := c.has("journal.path"), c.has("journal.postgres"); {
 	case postgres && !file && !c.has("journal.service"):

@@ -53,6 +53,20 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 	}
 }
 
+func TestJournalRefusesToTurnOffServiceDefaults(t *testing.T) {
+	const journal = "\njournal: {path: a.db}"
+	_, err := Parse("x", []byte("service_defaults: false"+journal+afterJournal), environment)
+	const want = "x:1:1: service_defaults: cannot be false with a journal; remove it; to discard failed messages, replace it with defaults: {lossy: true}"
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+	for _, top := range []string{"service_defaults: true" + journal, "service_defaults: false", "defaults: {lossy: true}" + journal} {
+		if _, err := Parse("x", []byte(top+afterJournal), environment); err != nil {
+			t.Errorf("%s: %v", top, err)
+		}
+	}
+}
+
 func TestExistingJournalMayBeNamedLikeAnAddress(t *testing.T) {
 	t.Chdir(t.TempDir())
 	filetest.Write(t, "host=db dbname=shop", "")

@@ -3,26 +3,26 @@
 package config
 
 // Policy holds a subscription's retry and concurrency settings. Each unset field falls
-// back to the endpoint's defaults, then to the top-level defaults, then to service_defaults.
+// back to the endpoint's defaults, then to the top-level defaults, then to the host's.
 type Policy struct {
-	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy. With service_defaults, this is the default on most transports." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
-	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. See dead_letter for what happens next. Default: 10 with service_defaults, unless max_elapsed is set. Otherwise there is no limit." min:"1"`
-	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed. It replaces the attempt limit of service_defaults. Default: no limit." min:"1ms"`
-	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently. Default: the journal with service_defaults. Otherwise they are discarded."`
-	Backoff     *Backoff    `json:"backoff" doc:"Delay between attempts. Default: exponential from 1s to 5m with service_defaults. Otherwise a failed message is retried at once."`
+	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy. With a journal, this is the default on most transports." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
+	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. See dead_letter for what happens next. Default: 10 with a journal, 1 on standard input without a journal or dead_letter, and otherwise no limit." min:"1"`
+	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed. It replaces the default attempt limit. Default: no limit." min:"1ms"`
+	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently. Default: the journal. Without one, set this, unless the broker has a dead-letter queue or the subscription reads standard input."`
+	Backoff     *Backoff    `json:"backoff" doc:"Delay between attempts. Default: exponential from 1s to 5m with a journal. Otherwise a failed message is retried at once."`
 	Floor       *Duration   `json:"floor" doc:"Upper bound of the growing delay before native requeues that have no attempt limit. 0s disables it. Default: 1s." min:"0s"`
 	Snooze      *Snooze     `json:"snooze" doc:"Retry later without counting an attempt when the outcome is snooze, as for exit status 69."`
 
 	Workers         int32            `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
 	ByKey           string           `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
 	ByTopic         *bool            `json:"by_topic" doc:"Use the topic on which a message arrived as its ordering key, in place of by_key. Default: false."`
-	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key or by_topic, and implies retry: local."`
+	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried, which implies retry: local. Set to false to let them overtake it. With by_key or by_topic you must choose, unless retry_to, reply or lossy is set."`
 	Window          *Window          `json:"window" doc:"Limit on in-flight messages."`
 	RateLimit       *RateLimit       `json:"rate_limit" doc:"Limit on handler calls per second, for this subscription in one process."`
 	SharedRateLimit *SharedRateLimit `json:"shared_rate_limit" doc:"Limit on handler calls per second that subscriptions share by name. With a PostgreSQL journal it covers all replicas."`
 	CircuitBreaker  *CircuitBreaker  `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. A source such as MQTT can drop new messages meanwhile. Use {} for the defaults."`
 
-	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: dead_letter with service_defaults, types or cloudevents, and otherwise drop." enum:"drop,retry,dead_letter,ack,fail_fast"`
+	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: dead_letter. With lossy it is drop, unless types or cloudevents is set." enum:"drop,retry,dead_letter,ack,fail_fast"`
 	Lossy         *bool  `json:"lossy" doc:"Allow failed messages to be discarded. The subscription then has no default attempt limit, backoff or place for dead letters, even with a journal. Default: false."`
 }
 
@@ -52,7 +52,7 @@ type Backoff struct {
 	First  Duration   `json:"first" doc:"Delay before the second attempt. Required unless kind is delays." min:"1ms"`
 	Max    Duration   `json:"max" doc:"Maximum delay. Required for linear and exponential backoff." min:"1ms"`
 	Delays []Duration `json:"delays" doc:"Retry delays in order. The last one repeats." min:"0s"`
-	Jitter *float64   `json:"jitter" doc:"Largest fraction randomly subtracted from each delay. Default: 1 (full jitter)." min:"0" max:"1"`
+	Jitter *float64   `json:"jitter" doc:"Largest fraction randomly subtracted from each delay. Default: 0.15." min:"0" max:"1"`
 }
 
 // Snooze configures retries that do not count as attempts.
@@ -69,7 +69,7 @@ const RetryLocal = "local"
 type KeepOrder struct {
 	Off bool // set by keep_order: false
 
-	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. Needs service_defaults or dead_letter: {store: true}."`
+	HoldOnDeadLetter bool `json:"hold_on_dead_letter" doc:"Also hold a key until its dead letter is replayed or deleted. The dead letter must be stored in the journal."`
 }
 
 // Window limits a subscription's in-flight messages.

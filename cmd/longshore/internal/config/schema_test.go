@@ -107,7 +107,7 @@ func serviceFiles(t *testing.T) []string {
 func TestSchemaRefusesBadFiles(t *testing.T) {
 	schema := compiled(t)
 	loaderAlone := []string{
-		"aliases", "backoff", "durations", "endpoint-twice", "environment", "exec-misuse", "merge", "missing-endpoint",
+		"aliases", "backoff", "durations", "endpoint-twice", "environment", "exec-misuse", "journal-backoff", "merge", "missing-endpoint",
 		"publish-window-empty", "service-defaults", "settings-values", "syntax", "tabs", "two-documents", "two-stdio",
 	}
 	files, err := filepath.Glob("testdata/bad/*.yaml")

@@ -40,7 +40,7 @@ const intro = `%s
 
 One handler and one retry policy on three transports, each in a plugin process.
   Handler  gets %d orders: some fail once, some always fail, some are dropped
-  Policy   %d attempts with backoff and a journal, then dead-letter to a stream file
+  Policy   %d attempts with backoff, then dead-letter to a stream file
 `
 
 // handle is the handler for every transport. An order is just its number.
@@ -58,20 +58,12 @@ func handle(_ context.Context, m *host.Message[uint64]) error {
 
 // transport is one section of the demo.
 type transport struct {
-	name, about  string
-	settings     any
-	options      []host.SubscriptionOption
-	localRetries bool   // the subscription uses the rule LocalRetries
-	killAt       uint64 // the number of the order during whose retry the plugin is killed; 0 for none
-	restartAt    uint64 // the number of the order whose retry waits through a host restart; 0 for none
-}
-
-// rules returns the given policy, plus LocalRetries if this transport uses them.
-func (t transport) rules(policy ...host.Rule) []host.Rule {
-	if t.localRetries {
-		return append(policy, host.LocalRetries())
-	}
-	return policy
+	name, about string
+	settings    any
+	options     []host.SubscriptionOption
+	journal     bool   // the host has a journal
+	killAt      uint64 // the number of the order during whose retry the plugin is killed; 0 for none
+	restartAt   uint64 // the number of the order whose retry waits through a host restart; 0 for none
 }
 
 func transports(dir string, b *broker) []transport {
@@ -81,12 +73,12 @@ func transports(dir string, b *broker) []transport {
 		options:  []host.SubscriptionOption{host.Options(file.Subscription{Group: "demo"})},
 		killAt:   43,
 	}, {
-		name: "mqtt", about: "a topic that others may share",
-		settings:     b.settings(),
-		localRetries: true,
-		restartAt:    63,
+		name: "mqtt", about: "with a journal",
+		settings:  b.settings(),
+		journal:   true,
+		restartAt: 63,
 	}, {
-		name: "zmq", about: "a queue of its own",
+		name: "zmq", about: "a queue of its own, without a journal",
 		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},
 	}}
 }
@@ -122,20 +114,23 @@ func Run(ctx context.Context, o Options) error {
 
 // run sends all orders through the transport.
 func (t transport) run(ctx context.Context, dir string, o Options) (_ totals, err error) {
+	if !t.journal {
+		return newService(t, dir, host.Option{}, totals{}, o).run(ctx)
+	}
 	path := filepath.Join(dir, t.name+".db")
 	j, err := journal.Open(path)
 	if err != nil {
 		return totals{}, err
 	}
 	defer func() { err = errors.Join(err, j.Close()) }()
-	sum, err := newService(t, dir, j, totals{}, o).run(ctx)
+	sum, err := newService(t, dir, host.WithJournal(j), totals{}, o).run(ctx)
 	if err != nil || sum.sent != t.restartAt {
 		return sum, err
 	}
 	if err := runRetriesNow(context.WithoutCancel(ctx), path); err != nil {
 		return sum, err
 	}
-	if sum, err = newService(t, dir, j, sum, o).run(ctx); err != nil {
+	if sum, err = newService(t, dir, host.WithJournal(j), sum, o).run(ctx); err != nil {
 		return sum, err
 	}
 	return sum, o.printf("  %s during order %d: the journal kept its retry\n", o.Style.Red("host restart"), t.restartAt)

@@ -114,7 +114,7 @@ func Live(ctx context.Context, o Options, meter host.Meter, run func(h *host.Hos
 	for i, t := range transports(dir, b) {
 		s, e := stages[i], h.Endpoint(t.name, host.Plugin{Name: t.name}, t.settings)
 		host.Handle(e.Subscription(s.name, t.options...), s.handle,
-			t.rules(host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(liveRetryDelay).Jitter(0)), host.StoreDeadLetters())...)
+			host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(liveRetryDelay).Jitter(0)))
 		to := host.To[order](h, e.To(s.name))
 		feeders.Go(func() { s.feed(ctx, h, to, o) })
 	}

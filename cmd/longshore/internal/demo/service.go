@@ -36,19 +36,19 @@ type service struct {
 	targetDelayed atomic.Bool // set once the handler has delayed the order numbered killAt or restartAt
 }
 
-func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
-	s := &service{options: o, localRetries: t.localRetries, killAt: t.killAt, restartAt: t.restartAt, previousTotals: before, plugin: pluginProcess{endpoint: t.name}}
+func newService(t transport, dir string, journal host.Option, before totals, o Options) *service {
+	s := &service{options: o, localRetries: t.journal, killAt: t.killAt, restartAt: t.restartAt, previousTotals: before, plugin: pluginProcess{endpoint: t.name}}
 	s.title = fmt.Sprintf("%s, %s", o.Style.Bold(t.name), t.about)
 	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
 	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
 		log = slog.NewMultiHandler(log, o.Log.Handler())
 	}
-	s.host = host.New(host.WithLogger(slog.New(log)), host.WithDrainLimit(orderTimeout), host.WithJournal(j))
+	s.host = host.New(host.WithLogger(slog.New(log)), host.WithDrainLimit(orderTimeout), journal)
 	source := s.host.Endpoint(t.name, host.Plugin{Name: t.name}, t.settings)
 	dead := s.host.Endpoint("dead", host.Plugin{Name: "file"}, file.Settings{Path: filepath.Join(dir, "dead.ss")})
 	s.publisher = host.To[uint64](s.host, source.To("orders"))
 	host.Handle(source.Subscription("orders", t.options...), s.observe,
-		t.rules(host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(retryDelay)), host.DeadLetterTo(dead.To("orders")))...)
+		host.MaxAttempts(maxAttempts), host.Backoff(host.Constant(retryDelay)), host.DeadLetterTo(dead.To("orders")))
 	return s
 }
 

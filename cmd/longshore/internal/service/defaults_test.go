@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-const withServiceDefaults = "service_defaults: true\njournal: {path: unused.db}\n"
+const withJournal = "journal: {path: unused.db}\n"
 
 func tempJournal(t *testing.T) *journal.Journal {
 	t.Helper()
@@ -71,7 +71,8 @@ func TestFieldsOverrideServiceDefaults(t *testing.T) {
 		policy, undecodable string
 	}{
 		{"", "exec: cat", limited + "local retries, " + stored, store},
-		{"", "exec: cat, no_defaults: true", "no retry policy", "WARN(L-DEC); REJECT"},
+		{"", "exec: cat, lossy: true", "no retry policy", "WARN(L-DEC); REJECT"},
+		{"max_attempts: 3", "exec: cat, no_defaults: true", limited + "local retries, " + stored, store},
 		{"", "exec: cat, max_attempts: 3", "at most 3 attempts, backoff up to 5m, local retries, " + stored, store},
 		{"", "exec: cat, max_elapsed: 1h", "attempts within 1h of the first failure, backoff up to 5m", store},
 		{"max_elapsed: 1h", "exec: cat", "attempts within 1h of the first failure, backoff up to 5m", store},
@@ -87,7 +88,7 @@ func TestFieldsOverrideServiceDefaults(t *testing.T) {
 		{"", "collect_dead_letters: {}", stored, store},
 	} {
 		t.Run(tt.defaults+"/"+tt.fields, func(t *testing.T) {
-			f := load(t, fmt.Sprintf(withServiceDefaults+"defaults: {%s}\nendpoints: {e: {transport: file}}\n"+
+			f := load(t, fmt.Sprintf(withJournal+"defaults: {%s}\nendpoints: {e: {transport: file}}\n"+
 				"subscriptions: [{from: e, name: in, %s}]", tt.defaults, tt.fields))
 			tables, err := unstartedHost(f, hosttest.Queue()).Explain(t.Context())
 			if err != nil {
@@ -105,9 +106,60 @@ func TestFieldsOverrideServiceDefaults(t *testing.T) {
 	}
 }
 
+func TestLossyComesFromTheNearestLevel(t *testing.T) {
+	const (
+		lossy    = "no retry policy"
+		lossless = "at most 10 attempts"
+	)
+	for _, tt := range []struct{ top, endpoint, own, want string }{
+		{"", "", "", lossless},
+		{"lossy: true", "", "", lossy},
+		{"", "lossy: true", "", lossy},
+		{"", "", "lossy: true", lossy},
+		{"lossy: true", "lossy: false", "", lossless},
+		{"lossy: true", "", "lossy: false", lossless},
+		{"", "lossy: true", "lossy: false", lossless},
+		{"lossy: false", "lossy: true", "", lossy},
+		{"lossy: true", "lossy: true", "no_defaults: true", lossless},
+	} {
+		f := load(t, fmt.Sprintf(withJournal+"defaults: {%s}\nendpoints: {e: {transport: file, defaults: {%s}}}\n"+
+			"subscriptions: [{from: e, name: in, exec: cat, %s}]", tt.top, tt.endpoint, tt.own))
+		tables, err := unstartedHost(f, hosttest.Queue()).Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := tables[0].Policy; !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%+v: got the policy %q", tt, got)
+		}
+	}
+}
+
+func TestKeyWithoutKeepOrderIsRefused(t *testing.T) {
+	for _, key := range []string{"by_key: k", "by_topic: true"} {
+		field, _, _ := strings.Cut(key, ":")
+		for choice, refused := range map[string]bool{"": true, "keep_order: true": false, "keep_order: false": false, "lossy: true": false} {
+			t.Run(key+"/"+choice, func(t *testing.T) {
+				f := load(t, withJournal+"endpoints: {e: {transport: file}}\n"+
+					"subscriptions: [{from: e, name: in, exec: cat, workers: 2, "+key+", "+choice+"}]")
+				found, err := unstartedHost(f, hosttest.Queue()).Check(t.Context())
+				if (err != nil) != refused {
+					t.Fatalf("got %v, want a refusal: %t", err, refused)
+				}
+				if !refused {
+					return
+				}
+				want := "service.yaml:3:60: subscription in of endpoint e: " + field + ": newer messages would overtake"
+				if len(found) != 1 || !strings.HasPrefix(FormatFinding(f, found[0]), want) {
+					t.Errorf("got %v, want one finding that starts with %q", found, want)
+				}
+			})
+		}
+	}
+}
+
 func TestLocalRetriesOverrideTheNacksOfServiceDefaults(t *testing.T) {
 	for fields, want := range map[string]core.RetryKind{"": core.RetryNack, "retry: local": core.RetryLocal} {
-		f := load(t, withServiceDefaults+"endpoints: {e: {transport: nats}}\nsubscriptions: [{from: e, name: in, exec: cat, "+fields+"}]")
+		f := load(t, withJournal+"endpoints: {e: {transport: nats}}\nsubscriptions: [{from: e, name: in, exec: cat, "+fields+"}]")
 		tables, err := unstartedHost(f, hosttest.NATS()).Explain(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -119,8 +171,8 @@ func TestLocalRetriesOverrideTheNacksOfServiceDefaults(t *testing.T) {
 }
 
 func TestServiceDefaultsRetryA404(t *testing.T) {
-	for fields, want := range map[string][]string{"backoff: {delays: [1ms]}": {"404@2"}, "no_defaults: true": nil} {
-		f := load(t, fmt.Sprintf(withServiceDefaults+"endpoints: {e: {transport: file}}\n"+
+	for fields, want := range map[string][]string{"backoff: {delays: [1ms]}": {"404@2"}, "lossy: true": nil} {
+		f := load(t, fmt.Sprintf(withJournal+"endpoints: {e: {transport: file}}\n"+
 			"subscriptions: [{from: e, name: in, http: {url: %q}, forward: {to: e, name: out}, %s}]", statusServer(t, ""), fields))
 		b := hosttest.NewBroker(hosttest.WaitLimit(time.Minute))
 		s := startFile(t, f, b, tempJournal(t))
@@ -134,10 +186,10 @@ func TestServiceDefaultsRetryA404(t *testing.T) {
 
 func TestFindingSaysThatAValueComesFromServiceDefaults(t *testing.T) {
 	for fields, want := range map[string]string{
-		"":                "max_attempts (from service_defaults): dead letters from first keep their attempt count of 10",
+		"":                "max_attempts (the default with a journal): dead letters from first keep their attempt count of 10",
 		"max_attempts: 5": "max_attempts: dead letters from first keep their attempt count of 10, so a limit of 5 allows no retry; use the sum, max_attempts: 15,",
 	} {
-		f := load(t, withServiceDefaults+"endpoints: {e: {transport: file}}\nsubscriptions:\n"+
+		f := load(t, withJournal+"endpoints: {e: {transport: file}}\nsubscriptions:\n"+
 			"- {from: e, name: first, exec: cat, dead_letter: {to: e, name: in}}\n- {from: e, name: in, exec: cat, "+fields+"}")
 		found, err := unstartedHost(f, hosttest.Queue()).Check(t.Context())
 		if err != nil || len(found) != 1 {

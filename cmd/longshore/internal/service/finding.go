@@ -18,6 +18,9 @@ import (
 // optionCommand is the Finding.Option for problems with a command.
 const optionCommand = "exec.command"
 
+// ownEndpoint stands for the finding's endpoint in a line of yamlNames.
+const ownEndpoint = "<endpoint>"
+
 // Path prefixes of a transport's settings and options.
 const (
 	settingsPrefix = "settings."
@@ -129,6 +132,15 @@ var yamlNames = map[string]string{
 	"add a journal (journal.Open and WithJournal, or journal: {path: FILE})": "add journal: {path: FILE}",
 
 	"set Plugin.Stdio to &host.Stdio{}": "set stdio: true",
+
+	// The lines that a refusal offers.
+	"host.WithJournal(j), // in host.New, with j from journal.Open": "journal: {path: journal.db} # at the top level",
+	`host.DeadLetterTo(endpoint.To("dead-letters")),`:               "dead_letter: {to: " + ownEndpoint + ", name: dead-letters}",
+	"host.LocalRetries(),":    "retry: local",
+	"host.Lossy(),":           "lossy: true",
+	"host.KeepOrder(),":       "keep_order: true",
+	"host.AllowReordering(),": "keep_order: false",
+	"// on the handler":       "# in the subscription",
 }
 
 // yamlTokens matches a quoted string, a word or a key of yamlNames, whichever is longest.
@@ -162,10 +174,11 @@ func FormatFinding(f *config.File, fd host.Finding) string {
 	}
 	path := findingPath(f, fd)
 	if !f.Has(path) && isServiceDefault(f, fd) {
-		fd.Option += " (from service_defaults)"
+		fd.Option += " (the default with a journal)"
 	}
 	at := f.At(path)
 	fd.Message, fd.Fix, fd.Places = toYAMLNames(fd.Message), toYAMLNames(fd.Fix), nil // Places would point into longshore's own source
+	fd.Fix = strings.ReplaceAll(fd.Fix, ownEndpoint, fd.Endpoint)
 	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, strings.ReplaceAll(fd.String(), lockfile.Target, f.Name()))
 }
 
@@ -227,7 +240,7 @@ func subscriptionPath(f *config.File, fd host.Finding) (path string) {
 	return path
 }
 
-// isServiceDefault reports whether service_defaults has a value for the field of a finding.
+// isServiceDefault reports whether the service defaults have a value for the field of a finding.
 func isServiceDefault(f *config.File, fd host.Finding) bool {
 	fields := []string{"max_attempts", "backoff", "dead_letter", "on_undecodable"}
 	return slices.Contains(fields, fd.Option) && subscriptionMatches(f, fd, f.HasServiceDefaults)

@@ -48,7 +48,7 @@ func startHandler(t *testing.T, source core.Capabilities, fields string, payload
 func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core.Capabilities, fields string, opts ...host.Option) handlerService {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "service.yaml")
-	text := "endpoints: {e: {transport: file}}\nsubscriptions:\n" +
+	text := "defaults: {lossy: true}\nendpoints: {e: {transport: file}}\nsubscriptions:\n" +
 		"- {from: e, name: in, forward: {to: e, name: out}, dead_letter: {to: e, name: dead}, " + fields + "}"
 	filetest.Write(t, path, text)
 	f, err := config.Load(path, os.LookupEnv)
@@ -401,7 +401,7 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 	} {
 		b := hosttest.NewBroker()
 		b.Source("in", hosttest.Group())
-		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, backoff: {delays: [1s]}, "+fields+"}]")
+		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, lossy: true, backoff: {delays: [1s]}, "+fields+"}]")
 		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
 		tables, err := h.Explain(t.Context())
 		if err != nil {

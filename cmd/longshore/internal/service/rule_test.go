@@ -62,7 +62,7 @@ func TestKeepOrderComesFromTheNearestLevel(t *testing.T) {
 		{"keep_order: false", "", "keep_order: {}", "local keep_order"},
 	} {
 		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file, defaults: {%s}}}\n"+
-			"subscriptions: [{from: e, name: in, exec: cat, by_key: k, %s}]", tt.top, tt.endpoint, tt.own))
+			"subscriptions: [{from: e, name: in, exec: cat, lossy: true, by_key: k, %s}]", tt.top, tt.endpoint, tt.own))
 		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{hosttest.NewBroker().Replace()}})
 		tables, err := h.Explain(t.Context())
 		if err != nil {
@@ -109,7 +109,7 @@ func TestKeyComesFromTheNearestLevel(t *testing.T) {
 		{"by_key: partition-key", "by_topic: true", "by_topic"},
 		{"by_key: k", "by_topic: false", "by_key"},
 	} {
-		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, exec: cat, %s}]", tt.top, tt.own))
+		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, exec: cat, lossy: true, %s}]", tt.top, tt.own))
 		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{hosttest.NewBroker().Replace()}})
 		found, err := h.Check(t.Context())
 		if err != nil {

@@ -54,9 +54,6 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	if o.Tracer != nil {
 		opts = append(opts, host.WithTracer(o.Tracer))
 	}
-	if f.ServiceDefaults {
-		opts = append(opts, host.WithServiceDefaults())
-	}
 	if f.Defaults != nil {
 		opts = append(opts, host.WithDefaults(policyRules(&f.Defaults.Policy)...))
 	}

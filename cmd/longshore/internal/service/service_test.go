@@ -22,7 +22,7 @@ import (
 func TestPublishWindowLimitsUnconfirmedPublishes(t *testing.T) {
 	const service = `
 endpoints: {e: {transport: memory}}
-subscriptions: [{from: e, name: in, forward: {to: e, name: out}}]
+subscriptions: [{from: e, name: in, forward: {to: e, name: out}, lossy: true}]
 publish_window: `
 	for _, tt := range []struct {
 		name, window string

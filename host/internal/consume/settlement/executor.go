@@ -21,7 +21,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -145,14 +145,15 @@ type Executor struct {
 	stop     context.CancelFunc
 
 	// Guarded by the lock.
-	active    []*Settlement // the settlements that have begun and not finished
-	storing   int           // active settlements that wait for the write of a local retry
-	tally     tally
-	abandoned Abandoned
-	handBacks handBacks
-	ownership ownershipWatch
-	outages   outageWatch
-	backlogs  backlogs
+	active     []*Settlement // the settlements that have begun and not finished
+	storing    int           // active settlements that wait for the write of a local retry
+	lastWanted uint64        // the ID of the delivery at which the subscription has stopped; otherwise the highest ID
+	tally      tally
+	abandoned  Abandoned
+	handBacks  handBacks
+	ownership  ownershipWatch
+	outages    outageWatch
+	backlogs   backlogs
 }
 
 // NewExecutor returns an executor. It starts no goroutine.
@@ -162,6 +163,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	e.running, e.stop = context.WithCancel(context.Background())
 	e.history.o, e.history.log = &e.o, env.Sender.Log
 	e.attempts.limit = maxHistories
+	e.lastWanted = math.MaxUint64
 	e.ownership.alarm.Fire = e.onOwnershipAlarm
 	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
 	e.outages.congestion = congestion{e: e, detours: make(map[core.Destination]*detour)}
@@ -215,11 +217,16 @@ func (e *Executor) halt() {
 	e.Dispatcher.Halt()
 }
 
+// haltAfter is like halt, and also keeps shutdown from starting the deliveries after the given one.
+func (e *Executor) haltAfter(id uint64) {
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.lastWanted = min(e.lastWanted, id)
+	e.Dispatcher.Halt()
+}
+
 // fail reports that a plan stops the host.
 func (e *Executor) fail(err error) {
-	if err == nil {
-		err = errors.New("the handler asked for it")
-	}
 	if e.o.Failed != nil {
 		e.failed.Do(func() { e.o.Failed(err) })
 	}

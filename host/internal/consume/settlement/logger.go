@@ -133,6 +133,11 @@ func describe(code core.LogCode, c *decision, r *run) (string, []any) {
 		}
 		return "message cannot be decoded", attrs
 	case core.LogFailFast:
+		if h.Outcome.Kind != core.OutcomeFailFast {
+			return "there is no place for dead letters, so the service stops", []any{
+				"error", h.Err, "fix", "to continue past such messages, add a journal or a dead-letter destination; to skip them, set lossy",
+			}
+		}
 		return "failing fast, the service stops", []any{"error", h.Err}
 	case core.LogReply:
 		var attrs []any
@@ -141,6 +146,11 @@ func describe(code core.LogCode, c *decision, r *run) (string, []any) {
 		}
 		return "reply could not be published", append(attrs, "error", h.Err)
 	case core.LogCapDead:
+		if r.routeErr != nil {
+			return "retry has no valid destination, going to the dead letter", []any{
+				"dead_letter", c.Dead.To.String(), "reason", errtext.OneLine(r.routeErr.Error(), errtext.Long),
+			}
+		}
 		return whyLast(c.fate.Reason) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
 	case core.LogCapReject:
 		return whyLast(c.fate.Reason) + ", no dead letter is declared", nil

@@ -429,12 +429,12 @@ func (p planner) newLetterRecord(l *dlq.Letter) *copies.Record {
 
 // origin describes where the broker had the message. A stored retry keeps the position and the
 // identity of its first delivery.
-func (p planner) origin() string {
-	place := p.Delivery.Position
+func (a *attempt) origin() string {
+	place := a.Delivery.Position
 	if len(place) == 0 {
-		place = p.Delivery.Identity
+		place = a.Delivery.Identity
 	}
-	return strings.Clone(errtext.OneLine(frame.DescribeOrigin(p.e.o.OriginFormat, place), errtext.Short))
+	return strings.Clone(errtext.OneLine(frame.DescribeOrigin(a.e.o.OriginFormat, place), errtext.Short))
 }
 
 // letterOf returns the dead letter of a record from newLetterRecord.

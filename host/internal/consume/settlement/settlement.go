@@ -4,6 +4,8 @@ package settlement
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -43,6 +45,8 @@ type Settlement struct {
 }
 
 var plainAck = core.Outcome{Kind: core.OutcomeAck}
+
+var errNoCause = errors.New("the handler asked for it")
 
 // Begin assigns an item to an unused settlement. The caller holds the lock.
 func (s *Settlement) Begin(item *stream.Item) {
@@ -252,17 +256,28 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return ending{s}.scheduleCopy()
 		case core.ActStop:
-			// The key's next message must not overtake this one, and a handover cannot commit past it.
-			if s.OwnsKey || s.caps.Unsettled == core.UnsettledOnRebalance {
-				s.e.halt()
-			}
-			s.e.fail(s.run.result.Err)
+			s.stopHost()
 		}
 		if waits {
 			return false
 		}
 		s.run.record(r, s.e.o.Observe != nil)
 	}
+}
+
+// stopHost shuts down the host, because the message has failed fast or has no place for its dead letter.
+func (s *Settlement) stopHost() {
+	if s.decision.Outcome.Kind != core.OutcomeFailFast {
+		s.e.haltAfter(s.run.id)
+		cause := cmp.Or(s.run.result.Err, errNoCause)
+		s.e.fail(fmt.Errorf("gave up on %s, and stopped there: %w", cmp.Or(s.origin(), "a message"), cause))
+		return
+	}
+	// The key's next message must not overtake this one, and a handover cannot commit past it.
+	if s.OwnsKey || s.caps.Unsettled == core.UnsettledOnRebalance {
+		s.e.halt()
+	}
+	s.e.fail(cmp.Or(s.run.result.Err, errNoCause))
 }
 
 // offloaded reports whether the copy is saved in a store that will publish it later.

@@ -110,7 +110,7 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 	}
 	phase := e.Phase()
 	switch {
-	case item.Void() == core.VoidReturns, phase >= Cancelled:
+	case item.Void() == core.VoidReturns, phase >= Cancelled, item.ID > e.lastWanted:
 		return true
 	case item.Leaving():
 		return item.LeftToNextOwner()
@@ -126,8 +126,10 @@ func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 	if item.Void() == core.VoidReturns {
 		result, why = ResultStale, stale
 	} else if !item.Returns() && e.Phase() != Closed {
-		e.abandoned.Unhandled++
-		e.abandoned.name(item)
+		if item.ID <= e.lastWanted { // the error that stopped the subscription covers the later ones
+			e.abandoned.Unhandled++
+			e.abandoned.name(item)
+		}
 		item.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 	}
 	if !seen {

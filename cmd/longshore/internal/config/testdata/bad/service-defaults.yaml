@@ -2,4 +2,4 @@ endpoints:
   in: {transport: pipe}
 service_defaults: true
 subscriptions:
-  - {from: in, name: a, exec: cat, backoff: {delays: [0s]}}
+  - {from: in, name: a, exec: cat}

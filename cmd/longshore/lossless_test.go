@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main_test
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// offeredLine matches a line that a refusal offers, and captures it and its field.
+var offeredLine = regexp.MustCompile(`(?m)^    (([a-z_]+): .* # .*)$`)
+
+// paste adds an offered line to a service file that ends with its subscription.
+func paste(file, line string) string {
+	if strings.Contains(line, "# at the top level") {
+		return line + "\n" + file
+	}
+	return file + "    " + line + "\n"
+}
+
+// wantRefusal checks that a file is refused with lines for the given fields, and that each line fixes it.
+func wantRefusal(t *testing.T, file, problem string, fields ...string) {
+	t.Helper()
+	r := run(t, service(t, file), "")
+	_, offer, refused := strings.Cut(r.err, problem)
+	if r.status != 3 || !refused {
+		t.Fatalf("got status %d, want 3 and %q:\n%s", r.status, problem, r.err)
+	}
+	var got []string
+	for _, m := range offeredLine.FindAllStringSubmatch(offer, -1) {
+		got = append(got, m[2])
+		fixed := finish(t, command(t, "explain", service(t, paste(file, m[1]))))
+		// A lossy subscription can still lack a destination for its copies.
+		if fixed.status != 0 && (m[2] != "lossy" || strings.Contains(fixed.err, problem)) {
+			t.Errorf("the line %q does not fix the file:\n%s", m[1], fixed.err)
+		}
+	}
+	if !slices.Equal(got, fields) {
+		t.Errorf("got lines for %v, want %v:\n%s", got, fields, r.err)
+	}
+}
+
+func (s transportSetup) shortestFile(transport string) string {
+	return fmt.Sprintf(`endpoints:
+  in: {transport: %s, settings: %s}
+subscriptions:
+  - from: in
+    name: orders%s
+    options: %s
+    exec: {command: [cat]}
+`, transport, cmp.Or(s.settings, "{}"), s.suffix, cmp.Or(s.options, "{}"))
+}
+
+// A pipe stops at a failed line instead, and SQS shows its dead-letter queue only on connecting.
+func TestShortestServiceFileIsRefusedWithLinesThatFixIt(t *testing.T) {
+	t.Parallel()
+	for _, transport := range transports {
+		if transport == "pipe" || transport == "sqs" {
+			continue
+		}
+		fields := []string{"journal", "dead_letter", "lossy"}
+		if transport == "mqtt" || transport == "zmq" { // their topics keep nothing for a later reader
+			fields = []string{"journal", "lossy"}
+		}
+		for _, s := range transportSetups[transport] {
+			t.Run(transport+"/"+s.label, func(t *testing.T) {
+				wantRefusal(t, s.shortestFile(transport), "there is no place for dead letters", fields...)
+			})
+		}
+	}
+}
+
+func TestBackoffThatWouldAckEarlyIsRefusedWithLinesThatFixIt(t *testing.T) {
+	t.Parallel()
+	file := transportSetup{settings: mqttPersistent}.shortestFile("mqtt") + `    max_attempts: 3
+    backoff: {first: 1s, max: 5s}
+    dead_letter: {to: in, name: dead}
+`
+	wantRefusal(t, file, "would be acked and then wait up to 5s in memory", "journal", "retry", "lossy")
+}
+
+func TestKeyWithoutKeepOrderIsRefusedWithLinesThatFixIt(t *testing.T) {
+	t.Parallel()
+	file := "journal: {path: " + t.TempDir() + "/journal.db}\n" + transportSetups["nats"][0].shortestFile("nats") + "    by_key: customer\n    workers: 2\n"
+	wantRefusal(t, file, "a key could end on an old value", "keep_order", "keep_order")
+}
+
+func TestShellFilterStopsAtTheLineThatItGivesUp(t *testing.T) {
+	t.Parallel()
+	const file = `
+endpoints:
+  lines: {transport: pipe, stdio: true, settings: {plain_input: true, plain_output: true}}
+subscriptions:
+  - from: lines
+    name: in
+    forward: {to: lines, name: out}
+    exec:
+      trim_newline: true
+      command: [sh, -c, 'read line; [ "$line" != bad ] || { %s; }; echo "$line"']
+    %s
+`
+	const twice = `[ $LONGSHORE_ATTEMPT = 2 ] || exit 1`
+	for name, tt := range map[string]struct {
+		script, policy string
+		status         int
+		out            string
+	}{
+		"one attempt by default": {twice, "", 6, "a\n"},
+		"backoff is no limit":    {twice, "backoff: {delays: [1ms]}", 6, "a\n"},
+		"rejected":               {"exit 65", "max_attempts: 5", 6, "a\n"},
+		"last attempt":           {"exit 1", "max_attempts: 2\n    window: {messages: 1}", 6, "a\n"},
+		"attempt limit":          {twice, "max_attempts: 2\n    window: {messages: 1}", 0, "a\nbad\nc\n"},
+		"time limit":             {twice, "max_elapsed: 1h\n    window: {messages: 1}", 0, "a\nbad\nc\n"},
+		"dropped":                {"exit 2", "\ndefaults: {exec: {on_exit: {2: drop}}}", 0, "a\nc\n"},
+		"lossy":                  {"exit 65", "lossy: true\n    retry: local", 0, "a\nc\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := run(t, service(t, fmt.Sprintf(file, tt.script, tt.policy)), "a\nbad\nc\n")
+			namesLine := strings.Contains(r.err, "longshore: subscription in of endpoint lines: gave up on line 2,")
+			if r.status != tt.status || r.out != tt.out || namesLine != (tt.status == 6) {
+				t.Errorf("got status %d and %q, want %d and %q:\n%s", r.status, r.out, tt.status, tt.out, r.err)
+			}
+		})
+	}
+}
+
+func TestShellFilterStopsAtALineThatCannotBeDecodedOrForwarded(t *testing.T) {
+	t.Parallel()
+	const file = `
+endpoints:
+  lines: {transport: pipe, stdio: true, settings: {plain_input: true, plain_output: true}}
+subscriptions:
+  - {from: lines, name: in, forward: {to: lines, name: out}, %s}
+`
+	for name, handler := range map[string]string{
+		"undecodable": "type_field: type, types: {order: {exec: {command: [cat]}}}",
+		"refused":     `exec: {command: [printf, 'two\nlines']}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := run(t, service(t, fmt.Sprintf(file, handler)), "not JSON\n")
+			if r.status != 6 || !strings.Contains(r.err, "gave up on line 1,") {
+				t.Errorf("got status %d, want 6 and the line's number:\n%s", r.status, r.err)
+			}
+		})
+	}
+}
