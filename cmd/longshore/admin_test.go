@@ -12,7 +12,10 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/creack/pty"
 
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -28,13 +31,23 @@ subscriptions:
     lossy: true
 `
 
-var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\n]`)
+// adminToken is the token of the services that the tests start.
+const adminToken = "a-token-from-the-environment"
+
+var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\r\n]`)
 
 // startAdmin starts cmd and waits until it is ready. A cleanup function checks that it shuts down cleanly.
 func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *logtest.Log) {
 	t.Helper()
 	output = new(logtest.Log)
 	cmd.Stdout, cmd.Stderr = output, output
+	url, token = startAdminLoggingTo(t, cmd, output)
+	return url, token, output
+}
+
+// startAdminLoggingTo is startAdmin for a command whose standard error already reaches output.
+func startAdminLoggingTo(t *testing.T, cmd *exec.Cmd, output *logtest.Log) (url, token string) {
+	t.Helper()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +60,7 @@ func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *logtest
 	var m []string
 	waittest.Until(t, "the link is printed", func() bool { m = consoleLink.FindStringSubmatch(output.String()); return m != nil })
 	awaitResponse(t, m[1]+"readyz", "", `"ready":true`)
-	return m[1], m[2], output
+	return m[1], m[2]
 }
 
 func awaitResponse(t *testing.T, url, token, want string) {
@@ -69,7 +82,9 @@ func TestStatusOfARunningService(t *testing.T) {
 	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
 	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-level", "error")
 	cmd.Stdin = strings.NewReader("[orders] 1\n")
-	url, token, _ := startAdmin(t, cmd)
+	const token = adminToken
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN="+token)
+	url, _, _ := startAdmin(t, cmd)
 	awaitResponse(t, url+"api/v1/status", token, `"acked":1`)
 	awaitResponse(t, url+"api/v1/endpoints", token, `"option":"max_attempts"`) // warnings use the service file's field names
 	awaitResponse(t, url+"metrics", "", "messaging_client_consumed_messages_total")
@@ -105,7 +120,7 @@ func basicProxy(t *testing.T, target string) string {
 }
 
 func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
-	const token = "a-token-from-the-environment"
+	const token = adminToken
 	t.Setenv("LONGSHORE_ADMIN_TOKEN", token)
 	t.Setenv("LONGSHORE_ADMIN_READ_TOKEN", token+"-to-read")
 	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", "json")
@@ -118,6 +133,47 @@ func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
 	if first, _, _ := strings.Cut(output.String(), "\n"); !json.Valid([]byte(first)) || strings.Contains(output.String(), token) {
 		t.Error("want a JSON log without the token")
 	}
+}
+
+func TestNoAdminTokenIsGeneratedForALog(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ readToken, format, wantLog, wantAPI string }{
+		"no token":              {"", "text", "set LONGSHORE_ADMIN_TOKEN", "the API is disabled"},
+		"read-only token":       {adminToken, "text", "Console: ", `"ready":true`},
+		"read-only token, JSON": {adminToken, "json", "serving the console", `"ready":true`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", tt.format)
+			cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN=", "LONGSHORE_ADMIN_READ_TOKEN="+tt.readToken)
+			url, token, output := startAdmin(t, cmd)
+			if token != "" {
+				t.Fatal("the log has a token")
+			}
+			output.Await(t, tt.wantLog)
+			awaitResponse(t, url+"api/v1/status", tt.readToken, tt.wantAPI)
+		})
+	}
+}
+
+func TestGeneratedAdminTokenIsPrintedToATerminal(t *testing.T) {
+	t.Parallel()
+	screen, terminal, err := pty.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	output := new(logtest.Log)
+	var copying sync.WaitGroup
+	copying.Go(func() { io.Copy(output, screen) })
+	t.Cleanup(func() {
+		terminal.Close()
+		screen.Close()
+		copying.Wait()
+	})
+	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-level", "error")
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN=")
+	cmd.Stderr = terminal
+	url, token := startAdminLoggingTo(t, cmd, output)
+	expect(t, 0, "SUBSCRIPTION", "status", url+"#token="+token)
 }
 
 func TestAdminErrorsNameTheFix(t *testing.T) {

@@ -38,11 +38,13 @@ type replica struct {
 func startReplica(t *testing.T, file string) (r replica) {
 	t.Helper()
 	cmd := command(t, "run", file, "--admin", "127.0.0.1:0", "--log-level", "debug")
+	r.token = adminToken
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN="+r.token)
 	var err error
 	if r.in, err = cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	r.url, r.token, r.output = startAdmin(t, cmd)
+	r.url, _, r.output = startAdmin(t, cmd)
 	return r
 }
 

@@ -273,7 +273,9 @@ subscriptions:
 		return "[orders] rs1:" + base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x0ccustomer: a\n"+payload)) + "\n"
 	}
 	cmd.Stdin = strings.NewReader(line("bad") + line("good"))
-	url, token, output := startAdmin(t, cmd)
+	const token = adminToken
+	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_TOKEN="+token)
+	url, _, output := startAdmin(t, cmd)
 	awaitResponse(t, url+"api/v1/status", token, `"local_retries":1,"held_keys":1,"held":1`)
 	expect(t, 0, "HELD MESSAGES  SNOOZED\norders        in        1              1          1              0\n", "status", url+"#token="+token)
 	waittest.Until(t, "both messages are stored", func() bool { return retryIDs(t, file) == "1 2" })

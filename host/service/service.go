@@ -51,6 +51,8 @@ type Service struct {
 
 	// Admin is the host:port for health checks, metrics and the web console. If it is empty, no
 	// port is opened. The tokens are read from LONGSHORE_ADMIN_TOKEN and LONGSHORE_ADMIN_READ_TOKEN.
+	// Without the first, a token with full access is generated and printed, but only if the address
+	// is loopback and standard error is a terminal.
 	Admin string
 	// AdminHosts lists the DNS names under which clients reach the console.
 	AdminHosts []string

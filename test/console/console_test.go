@@ -60,7 +60,10 @@ subscriptions:
     max_attempts: 1
 `
 
-const readToken = "read-only-0123456"
+const (
+	fullToken = "full-access-0123456"
+	readToken = "read-only-0123456"
+)
 
 const markup = "<img src=x onerror=alert()>"
 
@@ -182,7 +185,7 @@ func seedHeldKeys(t *testing.T, j *journal.Journal) (payloads []string) {
 func startService(ctx context.Context, t *testing.T, dir string) (link, logLine string, stop func() string) {
 	var out strings.Builder
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, "longshore"), "run", "service.yaml", "--admin", "127.0.0.1:0")
-	cmd.Dir, cmd.Stdout, cmd.Env = dir, &out, append(os.Environ(), "LONGSHORE_ADMIN_TOKEN=", "LONGSHORE_PLUGIN_DIR=")
+	cmd.Dir, cmd.Stdout, cmd.Env = dir, &out, append(os.Environ(), "LONGSHORE_ADMIN_TOKEN="+fullToken, "LONGSHORE_PLUGIN_DIR=")
 	cmd.Env = append(cmd.Env, "LONGSHORE_ADMIN_READ_TOKEN="+readToken)
 	stdin, err := cmd.StdinPipe() // keeps the subscription open
 	must(t, err)
@@ -203,7 +206,7 @@ func startService(ctx context.Context, t *testing.T, dir string) (link, logLine 
 	}
 	var logging sync.WaitGroup
 	logging.Go(func() { io.Copy(io.Discard, log) })
-	return link, logLine, sync.OnceValue(func() string {
+	return link + "#token=" + fullToken, logLine, sync.OnceValue(func() string {
 		cmd.Process.Signal(os.Interrupt)
 		logging.Wait()
 		if err := cmd.Wait(); err != nil {

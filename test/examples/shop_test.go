@@ -43,7 +43,11 @@ func TestShopTour(t *testing.T) {
 	for _, step := range find(`curl (\S+) -d '(.*)'`) {
 		request(t, http.MethodPost, step[1], step[2])
 	}
-	stock, console := find(`curl (\S+)\n`)[0][1], find(`Console: http://(\S+)/#`)[0][1]
+	stock, console := find(`curl (\S+)\n`)[0][1], find(`http://(\S+)/#token=`)[0][1]
+	link := find(`http://\S+#token=\w+`)[0][0]
+	if out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "longshore"), "status", link).CombinedOutput(); !strings.Contains(string(out), "SUBSCRIPTION") {
+		t.Errorf("the link does not open the API: %v\n%s", err, out)
+	}
 	waittest.Until(t, "the paid orders have left the stock", func() bool {
 		return request(t, http.MethodGet, stock, "") == `{"anchor":9,"rope":98}`+"\n"
 	})

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // The admin tokens come from environment variables, because flags would show them in the process list.
@@ -63,6 +65,7 @@ type Admin struct {
 	JournalPath string             // the SQLite journal to open for the console, if any
 	Lookup      func(name string) (string, bool)
 	Stderr      io.Writer // receives the link to the console
+	Demo        bool      // the data is made up, so a generated token may be printed to a file or pipe
 }
 
 // Run runs h until a signal arrives, and serves its admin routes meanwhile.
@@ -79,7 +82,7 @@ func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err err
 	o, link := a.Options, "http://"+l.Addr().String()+"/"
 	o.Logger = log
 	o.Token, o.ReadToken = Tokens(a.Lookup)
-	if local, ok := l.Addr().(*net.TCPAddr); ok && local.IP.IsLoopback() && o.Token == "" {
+	if local, ok := l.Addr().(*net.TCPAddr); ok && local.IP.IsLoopback() && o.Token == "" && a.mayPrintToken() {
 		o.Token = rand.Text()
 		link += "#token=" + o.Token // browsers do not send the fragment to servers or proxies
 	}
@@ -109,6 +112,13 @@ func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err err
 		_, _ = fmt.Fprintf(a.Stderr, "Console: %s\n", link)
 	}
 	return host.RunUntilSignal(ctx, h)
+}
+
+// mayPrintToken reports whether Stderr may receive a token with full access. A file or pipe may not,
+// because it is usually a log that others can read.
+func (a Admin) mayPrintToken() bool {
+	file, _ := a.Stderr.(*os.File)
+	return a.Demo || term.IsTerminal(file)
 }
 
 func (a Admin) listen() (net.Listener, error) {

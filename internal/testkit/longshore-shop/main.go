@@ -9,6 +9,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -29,7 +30,8 @@ import (
 )
 
 const tour = `
-The shop is running. Open the Console link above, and try these in another terminal.
+The shop is running. Open its console, and try the commands below in another terminal:
+  LINK
 
 Place an order and pay for it. Place another and cancel it:
   curl API/orders -d '{"item": "rope", "quantity": 2}'
@@ -123,17 +125,25 @@ func runShop(ctx context.Context, program, database string) error {
 	}
 	defer func() { _ = release() }() // the process is about to exit
 	address := fmt.Sprint("127.0.0.1:", port)
+	adminPort, releaseAdmin, err := freeport.Reserve()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = releaseAdmin() }()
+	admin := fmt.Sprint("127.0.0.1:", adminPort)
+	token := rand.Text() // the shop would generate one only on a terminal
+	link := "http://" + admin + "/#token=" + token
 
-	shop := exec.CommandContext(ctx, program, "--admin", "127.0.0.1:0")
+	shop := exec.CommandContext(ctx, program, "--admin", admin)
 	// The temporary shop must not use a KAFKA_BROKERS that is set in the user's shell.
-	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS=", "SHOP_ADDRESS="+address)
+	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS=", "SHOP_ADDRESS="+address, "LONGSHORE_ADMIN_TOKEN="+token)
 	shop.Stderr = os.Stderr
 	shop.SysProcAttr = childproc.Attributes() // a separate process group, so Ctrl-C signals the shop only once
 	shop.Cancel = func() error { return interrupt(shop.Process) }
 	defer childproc.Pin()()
 	go func() {
 		if waittest.Within(waittest.Timeout, func() bool { return answers(address) }) {
-			_, _ = strings.NewReplacer("API", address, "DSN", database, "SHOP", program).WriteString(os.Stdout, tour)
+			_, _ = strings.NewReplacer("API", address, "DSN", database, "SHOP", program, "LINK", link).WriteString(os.Stdout, tour)
 		}
 	}()
 	return shop.Run()

@@ -69,6 +69,7 @@ a link to the web console. It picks a free loopback port unless --admin is set.`
 
 func liveDemo(ctx context.Context, o demo.Options, server serve.Admin) error {
 	server.Name, server.Address, server.Metrics = "shop", cmp.Or(server.Address, "127.0.0.1:0"), telemetry.NewMetrics()
+	server.Demo = true
 	return demo.Live(ctx, o, server.Metrics, func(h *host.Host, journalPath string) error {
 		server.JournalPath = journalPath
 		return server.Run(ctx, h, o.Log)
