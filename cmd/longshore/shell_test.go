@@ -56,7 +56,8 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	expect(t, 0, "Created service.yaml", "init")
 	expect(t, 2, "choose another name", "init")
 	out := expect(t, 0, "service.yaml.db will be created", "doctor", "service.yaml")
-	if files, _ := os.ReadDir("."); len(files) != 1 || strings.Contains(out, "warn") {
+	expected := strings.Count(out, "[--accept-risk journal:file_system]") // TMPDIR may be a tmpfs
+	if files, _ := os.ReadDir("."); len(files) != 1 || strings.Count(out, "warn") != expected {
 		t.Errorf("doctor created files or warned: %v\n%s", files, out)
 	}
 	defer background(t, "host is ready", "run", "service.yaml")(true)

@@ -19,7 +19,7 @@ func TestDoctorChecksAGoServiceWithoutRunningIt(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"doctor --strict --timeout 1m", false, 0, "endpoint shop  connected to"},
+		{"doctor --strict --timeout 1m --accept-risk journal:file_system", false, 0, "endpoint shop  connected to"}, // TMPDIR may be a tmpfs
 		{"doctor --offline --output json", true, 0, `"risk": true`},
 		{"doctor --offline --strict", true, 3, "; replace RetryTo with LocalRetries"},
 		{"doctor --offline --strict --accept-risk shop/orders:retry_to", true, 3, "[--accept-risk shop/orders:retry_to:2]"},

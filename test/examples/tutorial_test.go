@@ -84,7 +84,7 @@ func TestTutorial(t *testing.T) {
 	})
 	t.Run("README's service passes doctor and ships an order", func(t *testing.T) {
 		shipping := filepath.Join(bin, "shipping")
-		r.run(t, shipping+" doctor --strict")
+		r.run(t, shipping+" doctor --strict --accept-risk journal:file_system") // the checkout may be in a container
 		service := startScript(t, r.profile+"exec "+shipping, "host is ready")
 		r.run(t, `longshore pub -t kafka -s brokers="$KAFKA_BROKERS" paid-orders '{"ID": "A-1", "Address": "Pier 4"}'`)
 		awaitOutput(t, "... shipped order=A-1", service.Output)

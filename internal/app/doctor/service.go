@@ -66,6 +66,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		r.checkPostgres(ctx, s.Journal, s.Timeout, names, checked.View)
 	} else if s.Journal.Path != "" {
 		r.checkJournal(ctx, s.Journal.Path, names)
+		r.checkFileSystem(s.Journal.Path)
 	}
 	for _, e := range endpoints {
 		e.service = hostlink.Of(h)

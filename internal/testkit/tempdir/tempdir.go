@@ -15,7 +15,13 @@ import (
 // removed when the test ends.
 func Short(tb testing.TB) string {
 	tb.Helper()
-	dir, err := os.MkdirTemp("/tmp", "ls")
+	return In(tb, "/tmp")
+}
+
+// In returns a new directory in parent. It is removed when the test ends.
+func In(tb testing.TB, parent string) string {
+	tb.Helper()
+	dir, err := os.MkdirTemp(parent, "ls")
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -32,8 +32,8 @@ broker connections and destinations. Run it as the service's user, in its workin
 directory.
 
 It also names risks: known ways in which a configuration can lose messages or
-multiply retries.
-In CI, use --strict --offline.
+multiply retries. A SQLite journal on overlayfs, tmpfs, NFS or SMB is one,
+except with --offline. In CI, use --strict --offline.
 
 Each risk ends with its name, such as shop/orders:forward. To keep a risk and
 still pass --strict, give that name to --accept-risk. A name accepts one risk,

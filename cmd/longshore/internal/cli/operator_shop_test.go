@@ -246,7 +246,7 @@ func (s *shop) replayWhilePaused() {
 func (s *shop) changeWithoutMove() {
 	s.deployAndRollBack(deployment{endpoint: "in", otherTransport: true})
 	s.awaitProblem("source_changed", true)
-	s.longshore("doctor", "--strict", ExitStart, "hosttest")
+	s.longshore("doctor", "--strict --accept-risk journal:file_system", ExitStart, "hosttest")
 }
 
 // holdRetryInMove begins a broker move and makes a retry due. The retry cannot run until the move ends.

@@ -109,7 +109,7 @@ var operations = []operation{
 		command: "move dismiss", want: "orders", before: (*shop).changeWithoutMove,
 		after: func(s *shop) {
 			s.longshore("move status", "-o json", ExitOK, `"changes": []`)
-			s.longshore("doctor", "--strict", ExitOK, "")
+			s.longshore("doctor", "--strict --accept-risk journal:file_system", ExitOK, "") // TMPDIR may be a tmpfs
 			s.awaitProblem("source_changed", false)
 		},
 	},

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+)
+
+// maxLinks ends a loop of symbolic links. Linux follows as many.
+const maxLinks = 40
+
+const (
+	inMemory  = ", which is in memory, so a restart of the machine or container loses its messages; put it on a persistent disk, or use PostgreSQL"
+	onNetwork = ", where SQLite's locks and write-ahead log are unreliable, so the file can be corrupted; put it on a local disk, or use PostgreSQL"
+)
+
+// fileSystemRisks describes the file systems on which a SQLite journal can lose messages.
+var fileSystemRisks = map[string]string{
+	"overlayfs": "overlayfs, so replacing the container loses its messages; put it on a persistent volume, or use PostgreSQL",
+	"tmpfs":     "tmpfs" + inMemory,
+	"ramfs":     "ramfs" + inMemory,
+	"nfs":       "NFS" + onNetwork,
+	"smbfs":     "SMB" + onNetwork,
+}
+
+// checkFileSystem reports a risk if the SQLite journal at path, which need not exist, is on an
+// unsuitable file system.
+func (r *Report) checkFileSystem(path string) {
+	path = followLinks(path)
+	// Check the directory too. It holds the write-ahead log, even if the file is a mount of its own.
+	dir, _ := filepath.Split(path)
+	if risk := cmp.Or(fileSystemRisks[fileSystemOf(path)], fileSystemRisks[fileSystemOf(dir+".")]); risk != "" {
+		r.addRisk("risk", riskName("journal", "", "file_system"), "the SQLite journal is on "+risk)
+	}
+}
+
+// followLinks returns the path that a symbolic link leads to, even if no file is there. It does not
+// clean paths, because ".." after a link to a directory means the parent of the link's target.
+func followLinks(path string) string {
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			dir, _ := filepath.Split(path)
+			target = dir + target
+		}
+		path = target
+	}
+	return path
+}
