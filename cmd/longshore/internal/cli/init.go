@@ -8,11 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -56,7 +52,7 @@ The journal is named after FILE, as in service.yaml.db.`,
 			if err != nil {
 				return fmt.Errorf("create service file: %w; use an existing, writable directory", err)
 			}
-			_, err = f.WriteString(strings.Replace(initialService, initialJournal, strconv.Quote(journalFileFor(path)), 1))
+			_, err = f.WriteString(strings.Replace(initialService, initialJournal, config.SuggestedJournal(path), 1))
 			if err = errors.Join(err, f.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}
@@ -64,23 +60,4 @@ The journal is named after FILE, as in service.yaml.db.`,
 			return err
 		},
 	}
-}
-
-// journalFileFor returns the name of the journal for the service file at path. It keeps the file's
-// extension, so that a.yaml and a.yml get different journals. It percent-encodes special characters,
-// which a service file could read as a variable or a database address.
-func journalFileFor(path string) string {
-	var name strings.Builder
-	for rest := filepath.Base(path); rest != ""; {
-		r, size := utf8.DecodeRuneInString(rest)
-		if unicode.In(r, unicode.Letter, unicode.Mark, unicode.Digit) || strings.ContainsRune("._-", r) {
-			name.WriteRune(r)
-		} else {
-			for _, b := range []byte(rest[:size]) {
-				fmt.Fprintf(&name, "%%%02X", b)
-			}
-		}
-		rest = rest[size:]
-	}
-	return name.String() + ".db"
 }

@@ -69,6 +69,6 @@ func (c *checker) checkCollect(path string, s *Subscription) {
 
 func (c *checker) requireJournal(path string) {
 	if !c.has("journal") {
-		c.fail(path, "add journal: {path: journal.db} at the top level", "needs a journal")
+		c.fail(path, "add journal: {path: "+SuggestedJournal(c.file.name)+"} at the top level", "needs a journal")
 	}
 }

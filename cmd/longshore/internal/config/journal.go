@@ -3,7 +3,13 @@
 package config
 
 import (
+	"fmt"
+	"path/filepath"
 	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -74,4 +80,23 @@ func (c *checker) checkJournal() {
 			}
 		}
 	}
+}
+
+// SuggestedJournal returns a quoted name for the journal of the service file at path. It keeps the file's
+// extension, so that a.yaml and a.yml get different journals. It percent-encodes special characters,
+// which a service file could read as a variable or a database address.
+func SuggestedJournal(path string) string {
+	var name strings.Builder
+	for rest := filepath.Base(path); rest != ""; {
+		r, size := utf8.DecodeRuneInString(rest)
+		if unicode.In(r, unicode.Letter, unicode.Mark, unicode.Digit) || strings.ContainsRune("._-", r) {
+			name.WriteRune(r)
+		} else {
+			for _, b := range []byte(rest[:size]) {
+				fmt.Fprintf(&name, "%%%02X", b)
+			}
+		}
+		rest = rest[size:]
+	}
+	return strconv.Quote(name.String() + ".db")
 }

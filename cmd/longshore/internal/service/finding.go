@@ -18,8 +18,11 @@ import (
 // optionCommand is the Finding.Option for problems with a command.
 const optionCommand = "exec.command"
 
-// ownEndpoint stands for the finding's endpoint in a line of yamlNames.
-const ownEndpoint = "<endpoint>"
+// Placeholders in the lines of yamlNames, for the finding's endpoint and the service file's journal.
+const (
+	ownEndpoint = "<endpoint>"
+	ownJournal  = "<journal>"
+)
 
 // Path prefixes of a transport's settings and options.
 const (
@@ -134,7 +137,7 @@ var yamlNames = map[string]string{
 	"set Plugin.Stdio to &host.Stdio{}": "set stdio: true",
 
 	// The lines that a refusal offers.
-	"host.WithJournal(j), // in host.New, with j from journal.Open": "journal: {path: journal.db} # at the top level",
+	"host.WithJournal(j), // in host.New, with j from journal.Open": "journal: {path: " + ownJournal + "} # at the top level",
 	`host.DeadLetterTo(endpoint.To("dead-letters")),`:               "dead_letter: {to: " + ownEndpoint + ", name: dead-letters}",
 	"host.LocalRetries(),":    "retry: local",
 	"host.Lossy(),":           "lossy: true",
@@ -178,7 +181,7 @@ func FormatFinding(f *config.File, fd host.Finding) string {
 	}
 	at := f.At(path)
 	fd.Message, fd.Fix, fd.Places = toYAMLNames(fd.Message), toYAMLNames(fd.Fix), nil // Places would point into longshore's own source
-	fd.Fix = strings.ReplaceAll(fd.Fix, ownEndpoint, fd.Endpoint)
+	fd.Fix = strings.NewReplacer(ownEndpoint, fd.Endpoint, ownJournal, config.SuggestedJournal(f.Name())).Replace(fd.Fix)
 	return fmt.Sprintf("%s:%d:%d: %s", f.Name(), at.Line, at.Column, strings.ReplaceAll(fd.String(), lockfile.Target, f.Name()))
 }
 
