@@ -35,6 +35,8 @@ func (finder) FindDestination(ctx context.Context, to pluginapi.Target) error {
 		return &pluginapi.Finding{Message: "it may have no reader", Fix: "add one"}
 	case "unread":
 		return &pluginapi.Finding{Message: "it has no reader", Fix: "add one", Risk: true}
+	case "no-redrive":
+		return &pluginapi.Finding{Option: "dead_letter", Message: "it has no dead-letter queue", Fix: "add one", Risk: true}
 	case "silent":
 		<-ctx.Done()
 		return ctx.Err()
@@ -147,6 +149,26 @@ func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
 		fails := strings.Contains(fmt.Sprint(r.Err(true)), "topic or queue does not exist")
 		if !strings.HasPrefix(last.Status+" "+last.Name+" "+last.Detail, test.want) || fails != test.fails || r.Err(false) != nil {
 			t.Errorf("got %+v and %v with --strict, want %q", r.Checks, r.Err(true), test.want)
+		}
+	}
+}
+
+func TestSourceThatLacksItsDeadLetterQueueFailsUnlessItIsLossy(t *testing.T) {
+	source := hosttest.CountingQueue()
+	source.Reject = core.RejectDeadLetters
+	transport := driver.Driver[struct{}]{
+		Name: "test", Version: "1", Capabilities: source,
+		Dial: func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return sourceFinder{}, nil },
+	}.Transport()
+	for want, rules := range map[string][]host.Rule{
+		"there is no place for dead letters": nil,
+		"it has no dead-letter queue":        {host.Lossy()},
+	} {
+		r := checkWith(t, transport, false, func(_ *host.Host, e *host.Endpoint) {
+			host.Handle(e.Subscription("no-redrive"), func(context.Context, *host.Message[[]byte]) error { return nil }, rules...)
+		})
+		if got := r.Checks[len(r.Checks)-1].Detail; !strings.Contains(got, want) || (r.Err(false) == nil) != (rules != nil) {
+			t.Errorf("got %q and %v, want %q", got, r.Err(false), want)
 		}
 	}
 }
