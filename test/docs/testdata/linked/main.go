@@ -35,7 +35,7 @@ func main() {
 }
 
 func runHost(opts ...host.Option) {
-	h := host.New(append(opts, host.WithDefaults(host.LocalRetries()))...)
+	h := host.New(append(opts, host.WithDefaults(host.LocalRetries(), host.Lossy()))...)
 	register(h)
 	if err := h.Run(context.Background()); err != nil {
 		log.Fatal(err)
