@@ -133,7 +133,7 @@ func (s Service) checkStreamFile(ctx context.Context, e endpoint, settings setti
 		// The plugin opens the file only for a subscription. A subscription without a group changes nothing.
 		all := file.Subscription("*", host.Options(map[string]any{"replay": true}))
 		all.Pause()
-		host.Handle(all, func(context.Context, *host.Message[[]byte]) error { return nil }, host.LocalRetries())
+		host.Handle(all, func(context.Context, *host.Message[[]byte]) error { return nil }, host.Lossy(), host.LocalRetries())
 	})
 	if err != nil {
 		return "", err
