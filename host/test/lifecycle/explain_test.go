@@ -107,7 +107,7 @@ func TestExplainPrintsTheShortestOutageThatExhaustsTheAttempts(t *testing.T) {
 		want  string
 	}{
 		"narrow jitter":       {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling.Jitter(0.5))}, "3.5s"},
-		"full jitter":         {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling)}, "0s (full jitter)"},
+		"full jitter":         {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling.Jitter(1))}, "0s (full jitter)"},
 		"no backoff":          {[]host.Rule{host.MaxAttempts(4)}, "0s (no backoff)"},
 		"time limit":          {[]host.Rule{host.MaxElapsed(time.Hour), host.Backoff(doubling)}, "1h0m0s"},
 		"time limit first":    {[]host.Rule{host.MaxAttempts(4), host.MaxElapsed(5 * time.Second), rig.Every(time.Minute)}, "5s"},
