@@ -36,9 +36,9 @@ const (
 	batchWait      = 20 * time.Millisecond
 )
 
-// config holds the settings that a user would choose. Its fields are printed after a failure.
+// config holds the settings that a user would choose, and the defaults that replace the others. Its fields are printed after a failure.
 type config struct {
-	Defaults bool      // use the default durations of package service and of the real brokers
+	Defaults bool      // use the default durations of a host with a journal, and of the real brokers
 	Partial  faultKind // in a run with a partial fault, its kind
 
 	Source     string // a key of sourceKinds
@@ -70,6 +70,7 @@ type config struct {
 	Chains       bool // the transport keeps dependent publishes in order, as Kafka's does
 	PublishLimit time.Duration
 
+	lossRules
 	rareRules
 	scheduling
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// defaultsShare is the share of seeds that use the default durations of package service. Such seeds take
+// defaultsShare is the share of seeds that use the default durations throughout. Such seeds take
 // several times as much CPU time.
 const defaultsShare = 0.08
 
@@ -39,7 +39,7 @@ func drawDefaults(d dice) config {
 		Workers:     pick(d.of("workers"), 1, 4, 16),
 		Output:      pick(d.of("output"), "none", "none", "none", "publish"),
 		rareRules: rareRules{
-			Special: "none", Routing: "none", Undecodable: "dead-lettered",
+			Special: "none", Routing: "none", Undecodable: "default",
 			Breaker: d.of("breaker").chance(0.4),
 			KeyFunc: d.of("key func").chance(0.3),
 		},
@@ -67,13 +67,14 @@ func (c config) circuit() host.Circuit {
 
 // longestDelay returns how long a message may wait after an attempt that has failed or snoozed.
 func (c config) longestDelay(attempt int) time.Duration {
-	if c.Defaults {
-		return min(defaultFirstDelay<<min(attempt, defaultAttempts), defaultLongestDelay)
+	delay := longestBackoff
+	if c.DefaultBackoff {
+		delay = min(defaultFirstDelay<<min(attempt, defaultAttempts), defaultLongestDelay)
 	}
 	if s := c.source(); s.Unsettled == core.UnsettledOnTimeout && s.Requeue == core.RequeueNone {
-		return s.MaxHold // the source cannot requeue, so it redelivers only at the ack timeout
+		return max(delay, s.MaxHold) // the source cannot requeue, so it redelivers only at the ack timeout
 	}
-	return longestBackoff
+	return delay
 }
 
 // drawEverydayPlan returns a plan with a backlog of quick messages, and faults longer than the default timeouts.

@@ -12,6 +12,12 @@
 // After the last fault, the hosts must finish all messages. Package history then checks the run
 // against what Host.Explain promises for the configuration.
 //
+// # Lossy runs
+//
+// About a quarter of the seeds use host.Lossy, and have only the rules that they draw. The others get the
+// defaults of a journal, or a dead-letter destination if they have no journal. They may discard a message only
+// if a handler or a rule drops it. If their source redelivers unacked messages, no crash may lose one either.
+//
 // # Excuses
 //
 // A fault may duplicate or lose only the messages that were in flight when it happened. It "excuses"

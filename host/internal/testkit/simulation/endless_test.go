@@ -88,7 +88,7 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 		defer w.breakDestination(f)()
 	}
 	<-othersEnded
-	deadline := w.now() + settleLimit
+	deadline := w.now() + w.endlessLimit()
 	time.Sleep(stallAfter)
 	for {
 		time.Sleep(endlessInterval)
@@ -101,6 +101,18 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 			return
 		}
 	}
+}
+
+// endlessLimit returns how long the unrelated messages may take after the other faults. The default backoff
+// nearly fills settleLimit, and each disruption can store a duplicate that has attempts of its own.
+func (w *world) endlessLimit() time.Duration {
+	limit := settleLimit
+	for _, f := range w.faults {
+		if w.DefaultBackoff && w.endless.Message != "" && f.disrupts() {
+			limit += settleLimit
+		}
+	}
+	return limit
 }
 
 // endlessProblem checks the hosts' behaviour during the endless fault. It returns the affected message's name
@@ -209,7 +221,7 @@ func (x *excuses) needsBrokenQueue(name string) bool {
 // mustGiveUp reports whether the retry limits must end the message whose handler never succeeds. If the broker
 // requeues that message, MaxElapsed works only with message IDs.
 func (w *world) mustGiveUp() bool {
-	attempts := w.MaxAttempts > 0 || w.MaxElapsed > 0 && (w.Identities || w.Order == "keep")
+	attempts := w.MaxAttempts > 0 || w.firstFailureIsFinal() || w.MaxElapsed > 0 && (w.Identities || w.Order == "keep")
 	switch w.endless.Handler {
 	case hangs:
 		return attempts && w.Timeout > 0

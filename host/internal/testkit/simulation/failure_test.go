@@ -24,9 +24,12 @@ type failures struct {
 	mayBeFinal []int
 }
 
-// followPolicy adapts the handlers to a policy that cannot retry. Such a policy drops a failed message, or
+// followPolicy adapts the handlers to a lossy policy that cannot retry. Such a policy drops a failed message, or
 // leaves it unacked until a reconnect. The latter would stall the run, so handlers never fail in that case.
 func (w *world) followPolicy(table *core.Table) {
+	if !w.Lossy {
+		return
+	}
 	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
 	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
 	if neverRetries && !w.discards {
@@ -75,7 +78,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 		return history.Dropped
 	}
 	f.latest = len(w.events)
-	final := m.Last() || reaction == host.AsDeadLetter || reaction == host.NeverRetry
+	final := m.Last() || w.firstFailureIsFinal() || reaction == host.AsDeadLetter || reaction == host.NeverRetry
 	if final || w.mayHaveElapsed(f) {
 		f.mayBeFinal = append(f.mayBeFinal, len(w.events))
 	}

@@ -108,7 +108,7 @@ func (localConn) ReportLink(report func(pluginapi.LinkState)) { report(pluginapi
 func (localConn) Close(context.Context) ([]byte, error) { return nil, nil }
 
 func (localConn) Publish(context.Context, []pluginapi.Outgoing, func(int, pluginapi.Receipt)) {
-	panic("a gateway publishes only to its uplink")
+	panic("a gateway without a journal has dead-lettered a healthy message")
 }
 
 func (c localConn) Subscribe(context.Context, pluginapi.Registration) (pluginapi.Subscription, error) {

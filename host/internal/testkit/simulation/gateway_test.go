@@ -231,17 +231,19 @@ func (p *gatewayProcess) declare() {
 	options := []host.Option{host.WithLogger(slog.New(slog.NewTextHandler(p, nil))), host.WithMemoryBudget(g.Budget)}
 	switch {
 	case g.NoJournal:
-		options = append(options, host.WithDefaults(host.LocalRetries()))
 	case g.Replicas > 1:
 		journal := sharedWatcher{attemptWatcher{p.journal, g}, p.journal.Shared()}
-		options = append(options, host.WithServiceDefaults(), host.WithJournal(journal))
+		options = append(options, host.WithJournal(journal))
 	default:
-		options = append(options, host.WithServiceDefaults(), host.WithJournal(attemptWatcher{p.journal.Alone(), g}))
+		options = append(options, host.WithJournal(attemptWatcher{p.journal.Alone(), g}))
 	}
 	p.host = host.New(options...)
 	local := p.host.Endpoint("local", host.Plugin{InProcess: gatewayPlugin{g.profile(), p.connectLocal}}, nil)
 	remote := p.host.Endpoint("uplink", host.Plugin{InProcess: gatewayPlugin{g.profile(), p.connectUplink}, Optional: true}, nil)
 	rules := []host.Rule{host.Workers(g.Workers), host.MaxAttempts(g.Attempts)}
+	if g.NoJournal {
+		rules = append(rules, host.LocalRetries(), host.DeadLetterTo(local.To(deadQueue)))
+	}
 	if g.KeepOrder {
 		rules = append(rules, host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder())
 	}

@@ -126,7 +126,7 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	}
 	errs := make([]error, len(batch))
 	for i, m := range batch {
-		errs[i] = p.finish(m, runs[i], interruption)
+		errs[i] = p.w.askForDelay(p.finish(m, runs[i], interruption))
 		if errs[i] == nil && p.w.Output == "publish" {
 			errs[i] = p.publishers[p.w.outputOf(runs[i].name)].PublishWith(m, m.Value)
 		}

@@ -121,7 +121,7 @@ func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 // checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal and
 // local retries, a graceful restart must not cause that, unless the plugin logs that it interrupted a fetch.
 func (w *world) checkGivenUp(x *excuses) {
-	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Defaults)
+	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Route == "default" && !w.Lossy)
 	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }
 	for _, m := range w.messages {
 		if x.hadFault(span{m.at, forever}, usesDelivery) {

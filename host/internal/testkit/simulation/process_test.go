@@ -69,9 +69,7 @@ func (w *world) newProcess(replica, number int) *process {
 		host.WithMemoryBudget(w.Budget),
 		host.WithBreaker(maxFaults+1, time.Hour), // by default, the host gives up on a plugin that is killed this often
 	}
-	if w.Defaults {
-		opts = append(opts, host.WithServiceDefaults())
-	} else {
+	if !w.Defaults {
 		opts = append(opts, host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit))
 	}
 	switch {

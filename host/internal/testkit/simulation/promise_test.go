@@ -72,7 +72,7 @@ func (x *excuses) mayLoseToCrash(name string) bool {
 		ours := g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker
 		return g.MayLose && ours && (g.Stage == core.StageInFlight || w.runs[name] > 0 || !w.byName[name].hasHandler())
 	})
-	return atRisk && x.isDisrupted(span{x.lives[name].published, forever})
+	return atRisk && !w.survivesCrashes() && x.isDisrupted(span{x.lives[name].published, forever})
 }
 
 // mayLoseToDestination reports whether a broken destination may lose a message. That needs a source without

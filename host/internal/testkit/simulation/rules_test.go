@@ -99,7 +99,7 @@ func (c config) drawRareRules(d dice) rareRules {
 
 // deadLettersUndecodable reports whether a message that reaches no handler must become a dead letter.
 func (c config) deadLettersUndecodable() bool {
-	return c.DeadLetters != "none" && (c.Undecodable == "dead-lettered" || c.Undecodable == "default" && c.Routing != "none")
+	return c.DeadLetters != "none" && (c.Undecodable == "dead-lettered" || c.Undecodable == "default" && (!c.Lossy || c.Routing != "none"))
 }
 
 // rules returns the subscription's rules.
@@ -111,24 +111,26 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 			rules = append(rules, r)
 		}
 	}
-	add(c.Backoff > 0 && !c.Defaults, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
+	add(c.Backoff > 0 && !c.DefaultBackoff && !c.AsksForDelay, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
 	add(c.Floor > 0, host.Floor(c.Floor))
 	add(c.Route == "local", host.LocalRetries())
 	add(c.Route == "copies", host.RetryTo(e.To(inputQueue)))
 	add(c.Route == "func", host.RetryToFunc(func(core.Message, uint64) (core.Destination, error) { return e.To(inputQueue), nil }))
-	add(c.MaxAttempts > 0 && c.MaxAttempts != defaultAttempts, host.MaxAttempts(c.MaxAttempts))
+	add(c.MaxAttempts > 0 && !c.DefaultAttempts, host.MaxAttempts(c.MaxAttempts))
 	add(c.MaxElapsed > 0, host.MaxElapsed(c.MaxElapsed))
 	add(c.SnoozeTotal > 0, host.SnoozeLimit(c.Snoozes, c.SnoozeTotal))
 	add(c.Timeout > 0, host.Timeout(c.Timeout))
 	add(c.Special == "error", host.OnError(host.Is(errSpecial), c.Reaction))
 	add(c.Special == "panic", host.OnPanic(c.Reaction))
 	add(c.DeadLetters == "queue", host.DeadLetterTo(e.To(deadQueue)))
-	add(c.DeadLetters == "store" || c.DeadLetters == "hold", host.StoreDeadLetters())
+	add(c.DeadLetters == "store" && !c.DefaultLetters || c.DeadLetters == "hold", host.StoreDeadLetters())
+	add(c.Lossy, host.Lossy())
 
 	add(c.Order != "none" && !c.KeyFunc, host.ByKey())
 	add(c.Order != "none" && c.KeyFunc, host.ByKeyFunc(func(m core.Message) string { return keyOf(nameIn(m.Payload)) }))
 	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
 	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
+	add(c.Order == "by-key" && !c.Lossy, host.AllowReordering())
 	add(c.Breaker, host.CircuitBreaker(c.circuit()))
 	add(c.Rate > 0, host.RateLimit(c.Rate, rateBurst))
 	add(c.SharedRate > 0, host.SharedRateLimit("provider", c.SharedRate, rateBurst))

@@ -93,6 +93,7 @@ func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (mess
 	c, table := acceptedConfig(t, d, draw)
 	w := newWorld(d, c)
 	w.guarantees = table.Profiles[0].Guarantees
+	w.checkExplained(&table)
 	w.followPolicy(&table)
 	w.run()
 	time.Sleep(time.Hour) // let the timers of killed hosts expire, so that any remaining goroutine is a leak
@@ -151,7 +152,7 @@ func wholeHistory(events []history.Event) string {
 func acceptedConfig(t *testing.T, d dice, draw func(dice) config) (config, core.Table) {
 	var refusals []error
 	for i := range maxDraws {
-		c := draw(d.of("config").at(i))
+		c := draw(d.of("config").at(i)).withLossRules(d.of("loss"))
 		w := newWorld(d, c)
 		tables, err := w.newProcess(0, 0).host.Explain(t.Context())
 		if err == nil {

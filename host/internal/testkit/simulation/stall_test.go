@@ -69,7 +69,7 @@ func (v *watcher) look() {
 			v.progressAt = max(v.progressAt, min(s.ended, w.now()))
 		}
 	}
-	if w.Defaults { // the default backoff can be longer than stallAfter
+	if w.DefaultBackoff { // the default backoff can be longer than stallAfter
 		v.progressAt = max(v.progressAt, w.delayedUntil)
 	}
 	v.progressAt = max(v.progressAt, w.activeUntil, w.silenceExplainedUntil(), w.previousOutageEnd())
