@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"testing"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
@@ -24,6 +25,7 @@ func TestGuaranteesHoldOnMQTT(t *testing.T) {
 		return source{
 			Plugin:   plugin(t, "mqtt"),
 			Settings: object{"url": url, "client_id": "service", "clean_start": false, "session_expiry": "1h"},
+			Route:    core.RetryCopy,
 			sender:   object{"url": url, "client_id": "sender"},
 			// This is Mosquitto's default for max_queued_messages.
 			queueLimit: 1000,
@@ -42,6 +44,7 @@ func TestGuaranteesHoldOnPulsar(t *testing.T) {
 			Settings:       settings,
 			Options:        object{"subscription": "service", "type": "shared"},
 			OrderedOptions: object{"subscription": "service", "type": "failover"},
+			Route:          core.RetryNack,
 			sender:         settings,
 		}
 	})
@@ -50,7 +53,10 @@ func TestGuaranteesHoldOnPulsar(t *testing.T) {
 func TestGuaranteesHoldOnNATS(t *testing.T) {
 	testWithGroups(t, natsbroker.Config{}.Setup, func(t *testing.T, url string) source {
 		settings := object{"url": url, "auto_create": true}
-		return source{Plugin: plugin(t, "nats"), Settings: settings, Options: object{"group": "service", "ack_wait": takeover}, sender: settings, keepsOrder: true}
+		return source{
+			Plugin: plugin(t, "nats"), Settings: settings, Options: object{"group": "service", "ack_wait": takeover},
+			Route: core.RetryNack, sender: settings, keepsOrder: true,
+		}
 	})
 }
 
@@ -60,6 +66,7 @@ func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
 		// auto_create would choose a delivery limit that no test reaches, so set RabbitMQ's default of 20.
 		return source{
 			Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings,
+			Route: core.RetryNack, LimitedDelay: true,
 			// A quorum queue reorders messages that are returned repeatedly.
 			OrderedOptions: object{"queue_type": "classic"}, keepsOrder: true,
 		}
@@ -70,7 +77,10 @@ func TestGuaranteesHoldOnKafka(t *testing.T) {
 	testWithGroups(t, kafkabroker.Config{Partitions: 4}.Setup, func(t *testing.T, address string) source {
 		settings := object{"brokers": address, "auto_create": true, "session_timeout": takeover}
 		// Each round has its own group, so that its kills cause no rebalance in another round.
-		return source{Plugin: plugin(t, "kafka"), Settings: settings, Options: object{"group": rand.Text()}, sender: settings, partitioned: true}
+		return source{
+			Plugin: plugin(t, "kafka"), Settings: settings, Options: object{"group": rand.Text()}, sender: settings, partitioned: true,
+			Route: core.RetryLocal, // Kafka has no nack, and a copy would reach other consumer groups
+		}
 	})
 }
 
@@ -81,7 +91,7 @@ func TestGuaranteesHoldOnPostgresQueue(t *testing.T) {
 	newSuite(t, func(t *testing.T) source {
 		return source{
 			Plugin: plugin(t, "postgres"), Settings: settings, Options: object{"group": "service", "lease": takeover},
-			sender: settings, partitioned: true,
+			Route: core.RetryNack, sender: settings, partitioned: true,
 		}
 	}).testAloneAndInGroups(t, server)
 }

@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -127,7 +126,7 @@ func (c *cluster) close() {
 }
 
 func (c *cluster) startPeer() {
-	h := host.New(patientOptions(slog.DiscardHandler)...)
+	h := host.New(observerOptions()...)
 	e := h.Endpoint("peer", c.config.Plugin, c.config.Settings)
 	c.sender = host.To[int](h, e.To(c.config.topic(jobsTopic)))
 	inOrder := host.Options(c.broker.peerOptions)

@@ -49,6 +49,9 @@ type source struct {
 	Options        object // subscription options
 	OrderedOptions object // if set, replaces Options in ordered modes
 
+	Route        core.RetryKind // how messages are retried, unless the mode asks for local retries
+	LimitedDelay bool           // the broker limits the delay of a nack
+
 	sender      object // the settings of the endpoint that sends the load
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind
 	partitioned bool   // order is kept only among messages with the same partition-key
@@ -57,6 +60,17 @@ type source struct {
 
 	// create, if set, creates a round's topic and returns its full name.
 	create func(name string, m mode) string
+}
+
+// routeRules returns the rules with which a host that has a journal takes s.Route.
+func (s source) routeRules(e *host.Endpoint) []host.Rule {
+	switch {
+	case s.Route == core.RetryCopy:
+		return []host.Rule{host.RetryTo(e.To(s.Topic))}
+	case s.LimitedDelay: // no other rule makes such a host nack
+		return []host.Rule{host.Lossy()}
+	}
+	return nil
 }
 
 func TestMain(m *testing.M) {
@@ -77,14 +91,14 @@ func TestGuaranteesHoldOnPipe(t *testing.T) {
 	testGuarantees(t, func(t *testing.T) source {
 		p := plugin(t, "pipe")
 		p.Stdio = &host.Stdio{}
-		return source{Plugin: p, Settings: object{"loopback": true}}
+		return source{Plugin: p, Settings: object{"loopback": true}, Route: core.RetryCopy}
 	})
 }
 
 func TestGuaranteesHoldOnFile(t *testing.T) {
 	testGuarantees(t, func(t *testing.T) source {
 		settings := object{"path": filepath.Join(t.TempDir(), "jobs.ss")}
-		return source{Plugin: plugin(t, "file"), Settings: settings, Options: object{"group": "service"}, sender: settings}
+		return source{Plugin: plugin(t, "file"), Settings: settings, Options: object{"group": "service"}, Route: core.RetryNack, sender: settings}
 	})
 }
 
@@ -94,6 +108,7 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 		return source{
 			Plugin:   plugin(t, "zmq"),
 			Settings: object{"pattern": "queue", "bind": address},
+			Route:    core.RetryCopy,
 			sender:   object{"pattern": "queue", "connect": []string{address}},
 		}
 	})

@@ -7,7 +7,8 @@
 // its journal. A message may be lost or duplicated only if Explain allows that for the party
 // and for a stage that the message passes through.
 //
-// The rounds cover native requeues, copies, and local retries with and without a journal.
+// The rounds cover native requeues, copies, and local retries with and without a journal. The service is
+// lossy only in the rounds that combine a journal with requeues on RabbitMQ or SQS, which needs that rule.
 // Each round records its events, and package history checks them. Where Explain promises key order
 // through restarts, an old message may finish after a newer one only if the newer one runs again.
 // The same is checked for one instance on NATS, and on a classic queue of RabbitMQ.

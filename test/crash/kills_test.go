@@ -24,8 +24,8 @@ var pairings = []struct {
 	mode   mode
 	victim core.Party
 }{
-	{defaultMode, core.PartyHost},
-	{defaultMode, core.PartySourcePlugin},
+	{viaBroker, core.PartyHost},
+	{viaBroker, core.PartySourcePlugin},
 	{basicJournal, core.PartyTargetPlugin},
 	{local, core.PartyHost},
 	{inPlace, core.PartyHost},
@@ -34,7 +34,7 @@ var pairings = []struct {
 	{orderedInPlace, core.PartySourcePlugin},
 
 	{basicJournal, core.PartyHost},
-	{defaultMode, core.PartyTargetPlugin},
+	{viaBroker, core.PartyTargetPlugin},
 	{local, core.PartySourcePlugin},
 	{local, core.PartyTargetPlugin},
 	{inPlace, core.PartySourcePlugin},

@@ -57,15 +57,11 @@ func runMover(config string) error {
 	if err != nil {
 		return err
 	}
-	rules := host.WithDefaults(host.Inbox(), host.Workers(2), host.MaxAttempts(10), host.StoreDeadLetters())
+	rules := host.WithDefaults(host.Inbox(), host.Workers(2))
 	h := host.New(append(patientOptions(slog.NewTextHandler(os.Stderr, nil)), host.WithJournal(j), rules)...)
 	source := h.Endpoint("source", r.Plugin, r.Settings)
 	host.Handle(source.Subscription(r.taskTopic(jobsTopic), host.Options(r.JobOptions)), runTask, host.ByKey(), host.KeepOrder())
-	var retries []host.Rule
-	if r.PaymentOptions["type"] == "failover" { // a failover subscription does not count deliveries
-		retries = append(retries, host.LocalRetries())
-	}
-	host.Handle(source.Subscription(r.taskTopic(paymentsTopic), host.Options(r.PaymentOptions)), runTask, retries...)
+	host.Handle(source.Subscription(r.taskTopic(paymentsTopic), host.Options(r.PaymentOptions)), runTask)
 	return errors.Join(host.RunUntilSignal(ctx, h), j.Close(ctx))
 }
 

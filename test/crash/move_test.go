@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -337,7 +336,7 @@ func (m *movingService) audit() {
 
 // expectEmpty subscribes to the old consumer groups, and checks that no message was left behind.
 func (m *movingService) expectEmpty(old replica) {
-	h := host.New(patientOptions(slog.DiscardHandler)...)
+	h := host.New(observerOptions()...)
 	e := h.Endpoint("old", old.Plugin, old.Settings)
 	for topic, options := range map[string]object{jobsTopic: old.JobOptions, paymentsTopic: old.PaymentOptions} {
 		host.Handle(e.Subscription(old.taskTopic(topic), host.Options(options)), func(_ context.Context, stranded *host.Message[task]) error {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"strconv"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 
 // startPeer starts to read the dead letters, and sets r.publish.
 func (r *round) startPeer() {
-	h := host.New(append(patientOptions(slog.DiscardHandler), host.WithDrainLimit(waittest.Timeout))...)
+	h := host.New(append(observerOptions(), host.WithDrainLimit(waittest.Timeout))...)
 	dead := r.service.deadLetters(h).Subscription("dead", host.Options(object{"start": "beginning"}))
 	host.Handle(dead, func(_ context.Context, m *host.Message[int]) error {
 		r.locked(func() { r.record(0, eventDead, m.Value) })

@@ -71,6 +71,16 @@ func (r *round) explain() {
 	check(r.t, err)
 	// MQTT also has a profile for QoS 0, which the test does not send.
 	profiles := slices.DeleteFunc(tables[0].Profiles, func(p core.Profile) bool { return p.Name == "QoS 0" })
+	want := r.service.Source.Route
+	switch {
+	case r.service.MaxAttempts == 1:
+		want = core.RetryNone
+	case r.mode.Local:
+		want = core.RetryLocal
+	}
+	if got := profiles[0]; got.Route != want {
+		r.t.Fatalf("got the retry route %s because %s, want %s", got.Route, got.RouteReason, want)
+	}
 	r.guarantees = map[core.Stage]core.Guarantee{}
 	for _, g := range profiles[0].Guarantees {
 		if g.Crash == r.service.Victim {

@@ -22,18 +22,18 @@ func (s *suite) testScenarios(t *testing.T) {
 		s.run(t, name, service{Mode: m, Workload: w, MaxAttempts: maxAttempts, Victim: core.PartyHost}, test)
 	}
 	run("BurstOfLocalRetriesIsNotLost", local, postponedOnce, 3, testBurst)
-	if on("Pipe", "ZeroMQ", "MQTT") { // the other transports do not retry with copies by default
-		run("BurstOfCopiesIsNotLost", defaultMode, postponedOnce, 3, testBurst)
+	if on("Pipe", "ZeroMQ", "MQTT") { // the other transports do not retry with copies
+		run("BurstOfCopiesIsNotLost", viaBroker, postponedOnce, 3, testBurst)
 	}
 	run("AttemptLimitHoldsAcrossRestarts", local, postponedThrice, 3, testAttemptLimit)
 	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka", "PostgresQueue", "SQS") { // the other transports do not redeliver
-		run("CrashingMessageIsDeadLetteredAlone", defaultMode, succeeding, 3, testCrashingMessage)
+		run("CrashingMessageIsDeadLetteredAlone", viaBroker, succeeding, 3, testCrashingMessage)
 	}
 	if on("Pipe", "MQTT") { // two transports are enough, because a stored retry does not depend on its transport
 		run("CrashingRetryIsDeadLetteredAlone", local, postponedOnce, 3, testCrashingRetry)
 	}
 	if on("File", "Pulsar", "NATS", "RabbitMQ", "PostgresQueue", "SQS") { // the other transports do not count deliveries
-		run("PrefetchedMessagesKeepTheirOnlyAttempt", defaultMode, succeeding, 1, testPrefetched)
+		run("PrefetchedMessagesKeepTheirOnlyAttempt", viaBroker, succeeding, 1, testPrefetched)
 	}
 }
 

@@ -52,7 +52,7 @@ type mode struct {
 }
 
 var (
-	defaultMode    = mode{Name: "default"} // retries with the broker's requeue if it has one, otherwise with copies
+	viaBroker      = mode{Name: "broker"} // retries take source.Route
 	basicJournal   = mode{Name: "basic-journal", BasicJournal: true}
 	local          = mode{Name: "local", Local: true}
 	ordered        = mode{Name: "ordered", Local: true, Ordered: true}
@@ -60,6 +60,9 @@ var (
 	inPlace        = mode{Name: "in-place", Local: true, NoJournal: true}
 	orderedInPlace = mode{Name: "ordered-in-place", Local: true, NoJournal: true, Ordered: true}
 )
+
+// needsRouteRules reports whether retries must take source.Route, although a journal favours local retries.
+func (m mode) needsRouteRules() bool { return !m.Local && !m.NoJournal }
 
 // storesLocally reports whether retries wait in the journal, which then counts the attempts.
 func (m mode) storesLocally() bool { return m.Local && !m.NoJournal }
@@ -106,13 +109,17 @@ func (s *service) newHost(j *journal.Journal, k *killer, log slog.Handler) *host
 		options = append(options, host.Window(s.Culprit.Received, 1<<20))
 	}
 	in := h.Endpoint("source", s.Source.Plugin, s.Source.Settings)
+	rules := s.rules(h)
+	if s.Mode.needsRouteRules() {
+		rules = append(rules, s.Source.routeRules(in)...)
+	}
 	host.Handle(in.Subscription(s.Source.Topic, options...), func(_ context.Context, m *host.Message[int]) error {
 		k.report(eventStarted, m.Value)
 		if s.Culprit != nil {
 			s.Culprit.handle(h, k, m.Value)
 		}
 		return s.handle(k, m)
-	}, s.rules(h)...)
+	}, rules...)
 	return h
 }
 
@@ -158,6 +165,11 @@ func patientOptions(log slog.Handler) []host.Option {
 	return []host.Option{
 		host.WithLogger(slog.New(log)), host.WithStartLimit(waittest.Timeout), host.WithHeartbeat(waittest.Timeout, 2),
 	}
+}
+
+// observerOptions are for a host that only records what it receives, and so needs no place for dead letters.
+func observerOptions() []host.Option {
+	return append(patientOptions(slog.DiscardHandler), host.WithDefaults(host.Lossy()))
 }
 
 // runService runs until it is killed, until SIGINT, or until it is idle after SIGTERM.

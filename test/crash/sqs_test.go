@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/moto"
@@ -33,6 +34,7 @@ func TestGuaranteesHoldOnSQS(t *testing.T) {
 			Plugin: sqsPlugin(t), Settings: moto.Settings(url), Options: object{"visibility_timeout": takeover},
 			OrderedOptions: object{"visibility_timeout": fifoTakeover},
 			sender:         moto.Settings(url), partitioned: true,
+			Route: core.RetryNack, LimitedDelay: true,
 			create: func(name string, m mode) string {
 				if m.Ordered {
 					name += fifo

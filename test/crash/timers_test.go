@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"sync"
@@ -141,7 +140,7 @@ func newTimerRace(t *testing.T) *timerRace {
 }
 
 func (r *timerRace) startPeer(config replica) {
-	h := host.New(patientOptions(slog.DiscardHandler)...)
+	h := host.New(observerOptions()...)
 	e := h.Endpoint("peer", config.Plugin, config.Settings)
 	r.sender = host.To[timer](h, e.To(plainTopic))
 	// Prevent redeliveries, which could arrive after the end marker or count as duplicates.

@@ -25,7 +25,7 @@ type script struct {
 
 var (
 	errScripted = errors.New("scripted failure")
-	errNow      = host.Retry(errScripted)
+	errNow      = host.RetryAfter(0, errScripted) // Retry would wait for the default backoff
 	errLater    = host.RetryAfter(20*time.Millisecond, errScripted)
 	errPostpone = host.RetryAfter(time.Hour, errScripted) // the retry is not due until the test calls round.runNow
 	errDead     = host.DeadLetter(errScripted)
