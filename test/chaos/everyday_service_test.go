@@ -49,7 +49,7 @@ func (f flow) rules() []host.Rule {
 	workers := host.Workers(f.workers())
 	switch f {
 	case byKeyFlow:
-		return []host.Rule{workers, host.ByKey()}
+		return []host.Rule{workers, host.ByKey(), host.AllowReordering()}
 	case keepOrderFlow:
 		return []host.Rule{workers, host.ByKey(), host.KeepOrder()}
 	case keyFuncFlow:

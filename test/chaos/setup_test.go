@@ -174,7 +174,7 @@ func (tr *setupTrial) startReplicas(handlerTime time.Duration) {
 	for range 2 {
 		journal, err := pgjournal.Open(tr.Context(), tr.pool, serviceName)
 		check(tr.T, err)
-		h := host.New(host.WithServiceDefaults(), host.WithJournal(journal), host.WithLogger(log))
+		h := host.New(host.WithJournal(journal), host.WithLogger(log))
 		sub := h.Endpoint(endpointName, buildPlugin(tr.T, tr.broker), settings).Subscription(setupTopic, host.Options(tr.broker.orderedOptions(setupTopic)))
 		host.Handle(sub, handle, host.Inbox(), host.LocalRetries(), host.Workers(tr.workers))
 		tr.hosts = append(tr.hosts, h)
