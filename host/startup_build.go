@@ -3,8 +3,10 @@
 package host
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/base/budget"
@@ -119,9 +121,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		OriginFormat:   s.endpoint.spec.GetOriginFormat(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
 		PublishFailed: s.config.handler.runner.publishFailed,
-		Failed: func(err error) {
-			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
-		},
+		Failed:        func(err error) { r.fail(s.stopError(err)) },
 	}
 	if s.windowExemption() == "" {
 		o.Memory = r.messages
@@ -149,6 +149,18 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		o.RetryFunc = newRetryFuncRoutes(s).route
 	}
 	return o
+}
+
+// stopError returns the result of Run if a failed message stops the host. A shell filter whose output was
+// closed has lost an endpoint, even if the refused line is the first sign of that.
+func (s *servedSubscription) stopError(cause error) error {
+	if refused, ok := errors.AsType[*PublishError](cause); ok && s.rules().shellFilter {
+		if fault, ok := errors.AsType[*core.Fault](refused); ok && fault.Code == core.FaultClosed {
+			counters := s.consumer.Counters()
+			return &EndpointError{Endpoint: refused.To.Endpoint, Received: counters.Received, Unsettled: counters.InWork, Err: cause}
+		}
+	}
+	return &HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: cause}
 }
 
 // dropsOverflow reports whether the source discards new messages if the host is slow to take them.
