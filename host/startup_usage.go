@@ -101,8 +101,10 @@ func (s *servedSubscription) registration() *transportpb.Registration {
 		KeepOrder: s.rules().keepOrder, KeepsDeadLetters: s.deadLetterName() != "",
 		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(s.maxWindow().Messages, math.MaxUint32)),
 	}
-	if !s.requestsLocalRetries() {
-		rules := s.rules()
+	rules := s.rules()
+	// Without a limit, the first failure is a dead letter, so there are no retries for the transport to refuse.
+	neverRetries := !rules.lossy && r.KeepsDeadLetters && !s.limits().Limited()
+	if !s.requestsLocalRetries() && !neverRetries {
 		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.formatDestination(rules.retryTo)
 		r.Backoff, r.Elapsed = int64(rules.backoff.longest), int64(rules.maxElapsed)
 	}
