@@ -161,6 +161,7 @@ subscriptions:
     retry: local
     max_attempts: 10
     dead_letter: {store: true}
+    lossy: true # no default backoff or shutdown timeout
 `
 
 func (s *sample) startGateway(local *mosquitto.Broker, up *uplink, policy string) *daemon.Server {

@@ -84,7 +84,7 @@ endpoints:
   in: {transport: bench, path: %q}
   out: {transport: pipe, path: %q, stdio: true, settings: {plain_output: true}}
 subscriptions:
-  - {from: in, name: orders, options: {count: %d, size: %d}, %s}
+  - {from: in, name: orders, options: {count: %d, size: %d}, lossy: true, %s}
 `, programtest.Path(s, "./bench/longshore-transport-bench"), s.plugin("pipe").Path, s.n, payloadSize, handler), 0o600))
 	return s.spawn(exec.CommandContext(s.ctx, programtest.Path(s, "./cmd/longshore"), "run", "--log-level=error", file))
 }

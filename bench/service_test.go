@@ -44,8 +44,9 @@ func (s *sample) service(p host.Plugin, settings any, opts ...host.Option) *serv
 	return &service{s, h, h.Endpoint("bench", p, settings)}
 }
 
+// newHost returns a lossy host, so that a case measures only the rules that it sets, even with a journal.
 func newHost(opts ...host.Option) *host.Host {
-	return host.New(append(opts, host.StayUp(), host.WithLogger(slog.New(slog.DiscardHandler)))...)
+	return host.New(append(opts, host.WithDefaults(host.Lossy()), host.StayUp(), host.WithLogger(slog.New(slog.DiscardHandler)))...)
 }
 
 // start runs the host until the sample ends, and waits until it is ready.
