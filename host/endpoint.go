@@ -69,11 +69,13 @@ type Endpoint struct {
 	name     string
 	plugin   Plugin
 	replaced string // the name of the plugin that WithPlugins has replaced, if any
-	linked   bool   // the host's own executable is the plugin; see LinkTransports
-	settings any
-	location location
-	subs     []*Subscription
-	defaults []Rule
+	// declaresStdio is set even if a test has replaced the plugin, so that a shell filter keeps its rules there.
+	declaresStdio bool
+	linked        bool // the host's own executable is the plugin; see LinkTransports
+	settings      any
+	location      location
+	subs          []*Subscription
+	defaults      []Rule
 
 	eventPrefix *string // set by CloudEventsPrefix; nil selects the transport's default
 }
@@ -83,7 +85,7 @@ type Endpoint struct {
 // transport's settings package, a map, or nil.
 func (h *Host) Endpoint(name string, p Plugin, settings any) *Endpoint {
 	h.beginRegistration("Endpoint")
-	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, location: caller()}
+	e := &Endpoint{host: h, name: name, plugin: p, settings: settings, location: caller(), declaresStdio: p.Stdio != nil}
 	if name == "" {
 		h.addFinding(Finding{
 			Option: "Endpoint", Message: "an endpoint has no name", Fix: "give it one", Places: locationStrings(e.location),

@@ -205,10 +205,10 @@ func ExampleHost_Explain() {
 	//
 	//   Handler result                         What happens
 	//   success                                ack
-	//   drop or undecodable                    reject
+	//   drop                                   reject
 	//   retry, error or panic (attempts 1-2)   nack
 	//   retry, error or panic (attempt 3)      publish to orders/dead, ack
-	//   dead-letter                            publish to orders/dead, ack
+	//   dead-letter or undecodable             publish to orders/dead, ack
 	//   retry after delay d (attempts 1-2)     wait d, nack
 	//   snooze                                 wait, run again without counting an attempt
 	//   not run (redelivered after attempt 3)  publish to orders/dead, ack

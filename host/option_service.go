@@ -62,7 +62,7 @@ func (s *ruleSet) addBuiltInDefaults(e *Endpoint) {
 		if !publishesDeadLetters {
 			setDefault(StoreDeadLetters())
 		}
-	case e.plugin.Stdio != nil && !publishesDeadLetters:
+	case (e.plugin.Stdio != nil || e.declaresStdio) && !publishesDeadLetters:
 		s.shellFilter, s.prefersLocal = true, true
 		limitAttempts(1)
 	}

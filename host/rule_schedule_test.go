@@ -48,10 +48,10 @@ func TestJitterSpreadsDelaysOverItsRange(t *testing.T) {
 		s             Schedule
 		least, beyond time.Duration // every delay must be >= least, and some delay must be < beyond
 	}{
-		"full by default": {Constant(time.Second), 1, time.Second / 2},
-		"full":            {Constant(time.Second).Jitter(1), 1, time.Second / 2},
-		"a fifth":         {Constant(time.Second).Jitter(0.2), 800 * ms, 900 * ms},
-		"none":            {Constant(time.Second).Jitter(0), time.Second, time.Second + 1},
+		"default": {Constant(time.Second), 850 * ms, 900 * ms},
+		"full":    {Constant(time.Second).Jitter(1), 1, time.Second / 2},
+		"a fifth": {Constant(time.Second).Jitter(0.2), 800 * ms, 900 * ms},
+		"none":    {Constant(time.Second).Jitter(0), time.Second, time.Second + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			below, upper := false, false

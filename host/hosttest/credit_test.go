@@ -39,7 +39,7 @@ func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("x", source)
-					h := host.New(b.Replace(), hosttest.Logger(t))
+					h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
 					e := h.Endpoint("shop", host.Plugin{Name: "pipe"}, nil)
 					sub, own := e.Subscription("x"), host.To[string](h, e.To("x"))
 					rules := []host.Rule{host.MaxAttempts(3)}
@@ -84,7 +84,7 @@ func TestReceiptsWithinAHandler(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("x", source)
-					h := host.New(b.Replace(), hosttest.Logger(t))
+					h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
 					e := h.Endpoint("shop", host.Plugin{Name: "pipe"}, nil)
 					own := host.To[order](h, e.To("x"))
 					var got []int
@@ -116,7 +116,7 @@ func TestDefaultWindowIsFixed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, release := hosttest.NewBroker(), make(chan struct{})
 			defer close(release)
-			h := host.New(hosttest.Logger(t))
+			h := host.New(host.WithDefaults(host.Lossy()), hosttest.Logger(t))
 			host.Handle(h.Endpoint("in", b.Plugin(source), nil).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 				<-release
 				return nil

@@ -31,7 +31,7 @@ type bench struct {
 // and then calls the function handle unless it is nil.
 func startBench(t *testing.T, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
 	b := &bench{Broker: hosttest.NewBroker(), began: time.Now()}
-	h := host.New(b.Replace(), hosttest.Logger(t))
+	h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
 	in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 	b.Source("orders", source)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {

@@ -96,7 +96,7 @@ func TestHandledReturnsTheVerdict(t *testing.T) {
 	both(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		b.Source("orders", hosttest.DelayQueue())
-		h := host.New(b.Replace())
+		h := host.New(host.WithDefaults(host.Lossy()), b.Replace())
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if m.Header("again") != "" {
@@ -124,7 +124,7 @@ func TestHostEndsByItself(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New()
+				h := host.New(host.WithDefaults(host.Lossy()))
 				in := h.Endpoint("in", b.Plugin(hosttest.DelayQueue()), nil)
 				tries := 0
 				host.Handle(in.Subscription("a"), func(context.Context, *host.Message[[]byte]) error {
@@ -157,7 +157,7 @@ func TestSourcesAndDestinationsAreSwitched(t *testing.T) {
 		small := hosttest.Stored()
 		small.MaxBytes = 3
 		b.Destination("out", small)
-		h := host.New(b.Replace())
+		h := host.New(host.WithDefaults(host.Lossy()), b.Replace())
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		host.Handle(in.Subscription("log"), acks, host.RetryTo(in.To("again")))
 		host.Handle(in.Subscription("stream"), acks)

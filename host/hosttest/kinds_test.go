@@ -26,7 +26,7 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
 				b.Source("orders", hosttest.Log())
-				h := host.New(b.Replace(), hosttest.Logger(t))
+				h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
 				in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 				var calls atomic.Int32
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -55,7 +55,7 @@ func TestStreamCatchesUpWithItsCopies(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := hosttest.NewBroker()
 			b.Source("orders", hosttest.Stream())
-			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)))
+			h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)))
 			runs := 0
 			orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders", host.Window(1, 0))
 			host.Handle(orders, func(context.Context, *host.Message[[]byte]) error {

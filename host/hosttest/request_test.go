@@ -155,7 +155,7 @@ func TestReturnLimit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
 				b.Source("orders", source)
-				h := host.New(b.Replace())
+				h := host.New(host.WithDefaults(host.Lossy()), b.Replace())
 				in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 				runs := 0
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {

@@ -19,7 +19,7 @@ func TestNextHostGetsTheUnackedMessages(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
 				start := func(handle func(context.Context, *host.Message[[]byte]) error) *hosttest.Service {
-					h := host.New(host.WithDrainLimit(time.Second), hosttest.Logger(t))
+					h := host.New(host.WithDefaults(host.Lossy()), host.WithDrainLimit(time.Second), hosttest.Logger(t))
 					host.Handle(h.Endpoint("in", b.Plugin(source), nil).Subscription("orders"), handle)
 					return hosttest.Start(t, h, b)
 				}

@@ -98,7 +98,7 @@ func newTransportShop(t *testing.T, opts ...Option) (*shop, *schemaBroker) {
 	r, err := FromTransport(opts...)
 	check(t, err)
 	s := &shop{server: newServer(t), registry: r}
-	s.host = host.New(host.WithCodec(r.Codec()), host.WithCodec(s.server.client().Codec()), hosttest.Logger(t))
+	s.host = host.New(host.WithDefaults(host.Lossy()), host.WithCodec(r.Codec()), host.WithCodec(s.server.client().Codec()), hosttest.Logger(t))
 	b := attachSchemaBroker(s.host, "broker")
 	s.broker, s.endpoint = b.Broker, b.endpoint
 	s.rules = []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(s.endpoint.To("dead"))}
@@ -270,7 +270,7 @@ func TestSchemaHeaderIsKeptIfItFitsAndOtherwiseLogged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log logtest.Log
-			h := host.New(host.WithLogger(log.Logger()))
+			h := host.New(host.WithDefaults(host.Lossy()), host.WithLogger(log.Logger()))
 			b := attachSchemaBroker(h, "broker")
 			b.Destination("next", core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, MaxHeaders: tt.maxHeaders})
 			b.Source("orders", core.Capabilities{})

@@ -44,7 +44,7 @@ func newRecorder() (*fixture, *trace.TracerProvider) {
 
 func newFixture(opts ...telemetry.TracerOption) *fixture {
 	f, provider := newRecorder()
-	f.host = host.New(windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
+	f.host = host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
 	f.shop = f.host.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	return f
 }
@@ -185,7 +185,7 @@ func TestRepliesKeepTraceContextWithoutATracer(t *testing.T) {
 		b, headerless := hosttest.NewBroker(), hosttest.Stored()
 		headerless.Headers = core.HeadersNone
 		b.Destination("bare", headerless)
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 			return m.Value, nil

@@ -87,7 +87,7 @@ func Example() {
 		fmt.Printf("%s done\n", m.Value)
 		stop()
 		return nil
-	}, host.MaxAttempts(3), host.DeadLetterTo(queues.To("dead")))
+	}, host.Lossy()) // a real service would keep its dead letters in a journal
 	go func() {
 		if h.WaitReady(ctx) == nil {
 			_, _ = jobs.Publish(ctx, []byte("job 1")) // the expected output shows whether the publish worked

@@ -55,10 +55,10 @@ func testFramedJSON[T interface{ GetFileName() string }](t *testing.T) {
 	for _, body := range []string{"\ufeff" + `{"fileName":"é"}`, "{\"fileName\":\"\xe9\"}", `{"fileName":""}`, `{"payload":{"fileName":"a"}}`} {
 		broker.Handled(t, "files", hosttest.Text(frame+body))
 	}
-	if diff := cmp.Diff([]string{"é", "", ""}, got); diff != "" {
+	if diff := cmp.Diff([]string{"é", ""}, got); diff != "" {
 		t.Errorf("values (-want +got):\n%s", diff)
 	}
-	for _, want := range []string{"not valid UTF-8", "members=payload"} {
+	for _, want := range []string{"not valid UTF-8", "inside the member"} {
 		if len(log.Lines(want)) != 1 {
 			t.Errorf("got the records %q, want one with %q", log.Lines("L-DEC"), want)
 		}

@@ -137,7 +137,7 @@ func TestMetricsCountEachResultWithBoundedLabels(t *testing.T) {
 func TestQueueTimeRunsFromThePublish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		orders := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil })
 		b.Deliver("orders", hosttest.Text("bread"))
@@ -151,7 +151,7 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
 		b.Source("orders", hosttest.Queue())
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
 			func(context.Context, *host.Message[[]byte]) error { return errors.New("busy") },
 			host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Backoff(host.Constant(time.Hour).Jitter(0)))
@@ -171,7 +171,7 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 func TestRateLimitIsReportedOnlyWhileMessagesWaitForIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
 			func(context.Context, *host.Message[[]byte]) error { return nil }, host.RateLimit(1/time.Hour.Seconds(), 1))
 		hosttest.Start(t, h, b)

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -141,15 +142,16 @@ func TestKeyWithoutKeepOrderIsRefused(t *testing.T) {
 			t.Run(key+"/"+choice, func(t *testing.T) {
 				f := load(t, withJournal+"endpoints: {e: {transport: file}}\n"+
 					"subscriptions: [{from: e, name: in, exec: cat, workers: 2, "+key+", "+choice+"}]")
-				found, err := unstartedHost(f, hosttest.Queue()).Check(t.Context())
-				if (err != nil) != refused {
+				_, err := unstartedHost(f, hosttest.Queue()).Check(t.Context())
+				refusal, _ := errors.AsType[*host.StartError](err)
+				if (refusal != nil) != refused {
 					t.Fatalf("got %v, want a refusal: %t", err, refused)
 				}
 				if !refused {
 					return
 				}
 				want := "service.yaml:3:60: subscription in of endpoint e: " + field + ": newer messages would overtake"
-				if len(found) != 1 || !strings.HasPrefix(FormatFinding(f, found[0]), want) {
+				if found := refusal.Findings; len(found) != 1 || !strings.HasPrefix(FormatFinding(f, found[0]), want) {
 					t.Errorf("got %v, want one finding that starts with %q", found, want)
 				}
 			})

@@ -26,7 +26,7 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 	}{
 		{
 			file: "examples/filter/filter.yaml", subscription: "words", source: hosttest.Stream(),
-			in: []string{"harbour", "pier", "", "# a comment", "crane"}, out: "out",
+			in: []string{"harbour", "pier", "# a comment", "crane"}, out: "out",
 			wantOut: []string{"hoist", "jetty", "port"},
 		},
 		{

@@ -118,7 +118,7 @@ subscriptions:
 		"    b.*: {exec: cat}":                                  `service.yaml:8:5: subscriptions[0].types["b.*"]: wildcards`,
 		"    b): {exec: {command: cat, on_exit: {3: give_up}}}": `discard a message: exit status 65, exit status 70, exit status 3 for "b)", an undecodable message`,
 	} {
-		f, b := load(t, routed+more), hosttest.NewBroker()
+		f, b := load(t, routed+more+"\n  lossy: true"), hosttest.NewBroker()
 		b.Source("in", hosttest.Group())
 		h, found := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
 		tables, err := h.Explain(t.Context())
