@@ -96,8 +96,8 @@ func (e *HandlerError) Error() string {
 // Unwrap returns the failure.
 func (e *HandlerError) Unwrap() error { return e.Err }
 
-// AbandonedError lists, by subscription, the work that was unfinished when shutdown
-// timed out or was aborted.
+// AbandonedError lists, by subscription, the messages that shutdown has lost, and the work that was
+// unfinished when it timed out or was aborted.
 type AbandonedError struct {
 	Subscriptions []Abandoned
 }
@@ -105,13 +105,13 @@ type AbandonedError struct {
 // Abandoned counts the work that shutdown left unfinished on one subscription.
 type Abandoned struct {
 	Endpoint     string
-	Subscription string   // empty in the entry that counts the endpoint's own publishes
+	Subscription string   // empty in the entry that counts the endpoint's own publishes and losses
 	Handlers     int      // handlers that did not return; their deliveries are unsettled
 	Cancelled    int      // handlers that returned an error after cancellation; also unsettled
 	Unhandled    int      // deliveries that reached no handler and will not be redelivered
 	Messages     []string // names and positions of up to 16 unfinished deliveries
 	Settlements  int      // settlements that were interrupted
-	Lost         int      // interrupted settlements whose message will not be redelivered
+	Lost         int      // messages lost during their settlement, or in the plugin
 	Copies       int      // delayed retries that were still waiting and are lost
 	Publishes    int      // unconfirmed messages from the endpoint's publishers
 	Hooks        int      // AfterSettle and OnFinalFailure calls that did not run or return
@@ -126,7 +126,7 @@ func (a *Abandoned) counts() string {
 	}{
 		{a.Handlers, "handlers did not return"}, {a.Cancelled, "handlers were cancelled"},
 		{a.Unhandled, "deliveries were not handled and are lost"},
-		{a.Settlements, "settlements were interrupted"}, {a.Lost, "messages were lost during settlement"},
+		{a.Settlements, "settlements were interrupted"}, {a.Lost, "messages were lost"},
 		{a.Copies, "waiting copies are lost"}, {a.Publishes, "publishes have no receipt"}, {a.Hooks, "hooks were not called or did not return"},
 	} {
 		if c.n > 0 {
@@ -167,11 +167,17 @@ func (e *AbandonedError) fix() string {
 		all.Handlers += s.Handlers
 		all.Unresponsive = all.Unresponsive || s.Unresponsive
 		all.Copies += s.Copies
+		if s.Subscription == "" {
+			all.Lost += s.Lost
+		}
 		all.Cancelled += s.Cancelled + s.Unhandled + s.Settlements + s.Publishes + s.Hooks
 	}
 	var fixes []string
 	if all.Handlers > 0 {
 		fixes = append(fixes, "make handlers return when their context is cancelled")
+	}
+	if all.Lost > 0 {
+		fixes = append(fixes, "stop the senders before this service, and its receivers after it")
 	}
 	if all.Unresponsive {
 		fixes = append(fixes, "check whether the plugin is suspended or blocked")

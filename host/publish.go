@@ -50,6 +50,10 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 // immediately with [ErrEndpointDown]. A handler that returns that error, or one from a failing
 // destination, is snoozed instead of retried. Errors have type [*PublishError].
 //
+// A transport that has lost its broker may wait for the reconnect. With a journal, a handler whose source
+// drops messages when it is full, as MQTT and ZeroMQ can, does not wait: once the connection has been down
+// for a second, Publish with the handler's context fails at once with ErrEndpointDown.
+//
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {
 	c := p.untyped().newCall()

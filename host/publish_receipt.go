@@ -14,8 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// ErrEndpointDown means nothing was sent because the host or the endpoint's plugin is not running. A replica
-// that has missed the end of "longshore move" for the endpoint also returns it, until it is restarted.
+// ErrEndpointDown means nothing was sent because the host or the endpoint's plugin is not running, or because
+// a handler cannot wait for a reconnect; see [Publisher.Publish]. A replica that has missed the end of "longshore move"
+// for the endpoint also returns it, until it is restarted.
 var ErrEndpointDown = errors.New("endpoint is down; try again when the host is ready")
 
 // Receipt describes a confirmed publish.

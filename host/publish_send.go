@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -178,11 +179,20 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 	return hs
 }
 
+// cannotWaitKey marks the context of a handler whose source drops messages while it waits for a reconnect.
+// Its publishes fail instead, so that the journal takes over.
+type cannotWaitKey struct{}
+
 // submit reserves capacity and passes the message to the publish window. If it returns false and
 // a nil error, the window refused the message and op.err is the reason.
 func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, notSentError(dest.to, err)
+	}
+	if ctx.Value(cannotWaitKey{}) != nil {
+		if wait := dest.endpoint.window.WaitFor(dest.to.Name, false); wait.Down && time.Since(wait.Since) >= fate.OverflowPatience {
+			return false, notSentError(dest.to, ErrEndpointDown)
+		}
 	}
 	caps, err := dest.validateAndGetCaps(ctx, out, op.timeout)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 )
 
@@ -29,6 +30,7 @@ func (r *run) stop(cause error) error {
 	defer cancel()
 	stopLogging := r.logShutdownProgress()
 	var unfinished unfinishedWork
+	lostBefore := r.losses()
 	r.durable.Stop(ctx)
 	for _, s := range r.subs {
 		s.endedBeforeShutdown.Store(s.stream.ReachedEnd())
@@ -60,6 +62,11 @@ func (r *run) stop(cause error) error {
 			unfinished.addHooks(s, s.hooks.missedCalls())
 		}
 	}
+	if cause == nil { // a failure explains its own losses
+		for at, n := range r.losses() {
+			unfinished.addLost(at, int(n-lostBefore[at]))
+		}
+	}
 	err := errors.Join(cause, unfinished.err())
 	if failed, ok := errors.AsType[*HandlerError](r.pendingFailure()); ok && err == nil { // a handler failed under FailFast during shutdown
 		err = failed
@@ -70,6 +77,24 @@ func (r *run) stop(cause error) error {
 		r.log.Info("host stopped")
 	}
 	return err
+}
+
+// losses counts the messages that have been lost without the user's consent. Those of a plugin have
+// no subscription name.
+func (r *run) losses() map[core.Destination]uint64 {
+	lost := make(map[core.Destination]uint64)
+	for _, a := range r.endpoints {
+		if len(a.subs) == 0 && !r.host.isLossy() {
+			lost[a.config.To("")] = a.supervisor.Status().Discarded
+		}
+		for _, s := range a.subs {
+			if s.policy.Lossless {
+				lost[a.config.To("")] = a.supervisor.Status().Discarded
+				lost[a.config.To(s.config.name)] = s.consumer.Counters().Lost
+			}
+		}
+	}
+	return lost
 }
 
 // drainContext returns a context that ends at the drain limit or on Abort.

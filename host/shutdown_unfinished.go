@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 )
@@ -49,6 +50,17 @@ func (w *unfinishedWork) addCopies(waiting copies.Count) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.entry(waiting.Endpoint, waiting.Subscription).Copies += waiting.Count
+}
+
+// addLost adds those of the n messages lost during shutdown that are not counted yet.
+func (w *unfinishedWork) addLost(at core.Destination, n int) {
+	if n <= 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := w.entry(at.Endpoint, at.Name)
+	e.Lost = max(e.Lost, n-e.Copies)
 }
 
 func (w *unfinishedWork) addHooks(s *servedSubscription, n int) {

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -139,6 +140,10 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 			Capacity:    o.Concurrency(),
 		},
 	})
+	o.Drains = s.drains(o.Local != nil)
+	if o.Local != nil && s.declared.DropsOverflow {
+		o.Values = context.WithValue(context.Background(), cannotWaitKey{}, true)
+	}
 	if s.hooks != nil {
 		o.Finished, o.Keep = s.hooks.finished, s.hooks.needsMessage
 	}
@@ -161,6 +166,18 @@ func (s *servedSubscription) stopError(cause error) error {
 		}
 	}
 	return &HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: cause}
+}
+
+// drains reports whether shutdown takes the messages that wait in the plugin; see engine.Options.Drains.
+// Without a journal their handlers must all run, which a filter or a lossy subscription does not wait for.
+func (s *servedSubscription) drains(hasJournal bool) bool {
+	stdio := s.endpoint.config.plugin.Stdio
+	if stdio == nil {
+		return hasJournal || s.policy.Lossless
+	}
+	in, _ := stdio.files()
+	info, err := in.Stat()
+	return hasJournal && err == nil && !info.Mode().IsRegular() // a file keeps its lines, and can be huge
 }
 
 // dropsOverflow reports whether the source discards new messages if the host is slow to take them.

@@ -279,7 +279,7 @@ func (st *stream) settle(runs ...frame.VerdictRun) {
 // finish sends Stop, half-closes the stream and waits for it to end normally.
 func (st *stream) finish() {
 	st.tb.Helper()
-	st.send(&frame.SubscribeRequest{Stop: true})
+	st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	st.wait("Ended", func() bool { return len(st.ended) > 0 })
 	if err := st.s.CloseSend(); err != nil {
 		st.tb.Fatalf("close send: %v", err)

@@ -401,7 +401,9 @@ func (sub *subscription) read() error {
 			if f := sub.queueSeek(r.Seek); f != nil {
 				return f
 			}
-		case r.Stop:
+		case r.Stop.GetDrain() && sub.features.drainer != nil:
+			_ = guard.Transport(sub.log, "Drain", sub.features.drainer.Drain)
+		case r.Stop != nil:
 			sub.stopIntake()
 		case r.ConfirmOwnership:
 			monitor.Signal(sub.wakeConfirmer)

@@ -13,6 +13,7 @@ type features struct {
 	releaser     Releaser
 	lateAcker    LateAcker
 	stopper      IntakeStopper
+	drainer      Drainer
 	pauser       Pauser
 	finisher     Finisher
 	holder       Holder
@@ -47,6 +48,7 @@ func featuresOf(s Subscription) features {
 	f.releaser, _ = s.(Releaser)
 	f.lateAcker, _ = s.(LateAcker)
 	f.stopper, _ = s.(IntakeStopper)
+	f.drainer, _ = s.(Drainer)
 	f.pauser, _ = s.(Pauser)
 	f.finisher, _ = s.(Finisher)
 	f.holder, _ = s.(Holder)
@@ -59,7 +61,10 @@ func featuresOf(s Subscription) features {
 
 // passedThrough returns the features that a wrapper forwards unchanged to the wrapped subscription.
 func (f features) passedThrough() features {
-	return features{stopper: f.stopper, pauser: f.pauser, stats: f.stats, problems: f.problems, requester: f.requester, confirmer: f.confirmer}
+	return features{
+		stopper: f.stopper, drainer: f.drainer, pauser: f.pauser, stats: f.stats, problems: f.problems,
+		requester: f.requester, confirmer: f.confirmer,
+	}
 }
 
 func (f features) reportProblem(report func(error)) {

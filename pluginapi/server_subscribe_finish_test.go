@@ -53,7 +53,7 @@ func TestFinishIsCalledOnlyOnAGracefulEnd(t *testing.T) {
 	}{
 		"stopped": {
 			end: func(_ *testHost, st *stream, _ *queue) {
-				st.send(&frame.SubscribeRequest{Stop: true})
+				st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 				st.wait("Ended", func() bool { return len(st.ended) == 1 })
 				st.settle(ack(1))
 				st.halfClose()
@@ -101,7 +101,7 @@ func TestFinishIsCalledOnlyOnAGracefulEnd(t *testing.T) {
 		},
 		"cancelled after Stop": {
 			end: func(_ *testHost, st *stream, _ *queue) {
-				st.send(&frame.SubscribeRequest{Stop: true})
+				st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 				st.wait("Ended", func() bool { return len(st.ended) == 1 })
 				st.cancel()
 			},
@@ -117,7 +117,7 @@ func TestFinishIsCalledOnlyOnAGracefulEnd(t *testing.T) {
 		"Settle does not return before the host is gone": {
 			stuck: "settle",
 			end: func(_ *testHost, st *stream, _ *queue) {
-				st.send(&frame.SubscribeRequest{Stop: true})
+				st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 				st.wait("Ended", func() bool { return len(st.ended) == 1 })
 				st.settle(ack(1))
 				<-settling

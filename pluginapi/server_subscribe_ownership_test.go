@@ -190,7 +190,7 @@ func TestHandoverWithholdsBufferedDeliveries(t *testing.T) {
 func TestHandoverWorksAfterIntakeHasStopped(t *testing.T) {
 	groupSetup{}.run(t, func(t *testing.T, g *groupQueue, st *stream) {
 		g.deliver(st, "a")
-		st.send(&frame.SubscribeRequest{Stop: true})
+		st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 		st.wantOrder("deliveries", "ended")
 		result := g.beginHandover("a")
 		st.wantOrder("deliveries", "ended", "handover")
@@ -284,7 +284,7 @@ func TestOwnershipIsADurationOrAFault(t *testing.T) {
 					if time.Duration(got.GetValidFor()) != tc.want || (got.GetFault() == nil) != (tc.want > 0) {
 						t.Errorf("got %v, want %v or else a fault", got, tc.want)
 					}
-					st.send(&frame.SubscribeRequest{Stop: true}) // the host also asks for confirmation during shutdown
+					st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}) // the host also asks for confirmation during shutdown
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // The host may reopen a registration right after it cancels the stream. The transport gets the second
@@ -73,7 +74,7 @@ func TestStopReportsLostMessages(t *testing.T) {
 	st.credit(2, 1<<20)
 	<-entered
 	st.credit(0, 0)
-	st.send(&frame.SubscribeRequest{Stop: true})
+	st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	st.wait("Ended", func() bool { return len(st.ended) == 1 })
 	if len(st.items) != 0 {
 		t.Fatalf("%d deliveries came without credit", len(st.items))

@@ -153,7 +153,7 @@ func TestSingleDeliveriesShareAFrame(t *testing.T) {
 	step()
 	q.fill(1, 1)
 	x.waitForIDs(t, 13)
-	s.in <- frame.SubscribeRequest{Stop: true}
+	s.in <- frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}
 	step()
 	step()
 	want := []string{"1-1", "2-6", "7-8", "void 7", "9-9", "10-11", "settled 1", "12-12", "13-13", "ended"}

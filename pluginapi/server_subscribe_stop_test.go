@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // intakeRecorder is a subscription that records when its methods are called and return.
@@ -75,7 +76,7 @@ func TestStopIntakeFollowsTheLastReceive(t *testing.T) {
 	}{
 		"stop": {
 			end: func(_ *testHost, st *stream, _ *queue) {
-				st.send(&frame.SubscribeRequest{Stop: true})
+				st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 				st.wait("Ended", func() bool { return len(st.ended) == 1 })
 				st.settle(ack(1))
 				st.results(1)

@@ -29,7 +29,7 @@ func TestStopDuringABlockedReceive(t *testing.T) {
 	st := b.subscribe("q")
 	st.credit(10, 1<<20)
 	st.got(2)
-	st.send(&frame.SubscribeRequest{Stop: true})
+	st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	st.wait("Ended", func() bool { return len(st.ended) == 1 })
 	if f := st.ended[0].GetFault(); f != nil {
 		t.Errorf("ended with %v", f)
@@ -58,7 +58,7 @@ func TestStopSendsTheDeliveriesOfTheLastReceive(t *testing.T) {
 	st := b.subscribe("q")
 	st.credit(10, 1<<20)
 	<-entered
-	st.send(&frame.SubscribeRequest{Stop: true})
+	st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	st.got(1)
 	st.wait("Ended", func() bool { return len(st.ended) == 1 })
 	st.settle(ack(1))
@@ -218,7 +218,7 @@ func TestReceiveThatNeverReturns(t *testing.T) {
 		st.credit(1, 1<<20)
 		<-entered
 		began := time.Now()
-		st.send(&frame.SubscribeRequest{Stop: true})
+		st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 		st.wait("Ended", func() bool { return len(st.ended) == 1 })
 		if f, took := st.ended[0].GetFault(), time.Since(began); f.GetCode() != transportpb.FaultCode_FAULT_CODE_TIMEOUT || took != defaultAbandonTimeout {
 			t.Errorf("ended with %v after %v, want a timeout after %v", f, took, defaultAbandonTimeout)

@@ -38,6 +38,17 @@ type IntakeStopper interface {
 	StopIntake()
 }
 
+// Drainer is a [Subscription] that holds messages which its source does not redeliver. Implement it
+// so that a graceful shutdown does not lose them.
+//
+// Drain asks the senders to stop. Receive is still called. It returns the messages that the transport
+// holds and those that arrive until the senders have closed, and then io.EOF, even if it has no room.
+// The host may stop receiving before that, or without calling Drain; count what is left in the
+// [LossCounter]. Drain is called concurrently with the other methods, and must not block.
+type Drainer interface {
+	Drain()
+}
+
 // Pauser is a [Subscription] that is notified when the host pauses it or opens its circuit breaker,
 // and when that ends. A pause can last for hours, so a transport that prefetches should stop doing
 // so. A full window is not a pause. SetPaused is called concurrently with the other methods, and

@@ -4,10 +4,14 @@ package mqtt
 
 import (
 	"context"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
+
+// unsubscribeTimeout limits how long a broker that does not answer delays a shutdown.
+const unsubscribeTimeout = 2 * time.Second
 
 type subscription struct {
 	*intake.Receiver
@@ -23,6 +27,19 @@ func (s *subscription) Profiles() []core.Capabilities {
 	return s.reader.profiles(s.conn.endpoint.ackMode(), s.qos, s.conn.endpoint.persistent() && s.connection.Persistent())
 }
 
+// Drain delivers the queued messages that the broker will not redeliver. If the subscription ends with this
+// process, Drain first unsubscribes, and waits for the messages that the broker sent before it saw that.
+func (s *subscription) Drain() {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if s.route.members > 1 || s.conn.endpoint.persistent() && !s.reader.options.LeaveGroup {
+		s.Receiver.Drain()
+		return
+	}
+	time.AfterFunc(unsubscribeTimeout, s.Receiver.Drain)
+	s.route.Unsubscribe(s.Receiver.Drain)
+}
+
 // StopIntake stops deliveries. With leave_group it also unsubscribes, so that retry copies published
 // during shutdown go to the group's other members.
 func (s *subscription) StopIntake() {
@@ -30,7 +47,7 @@ func (s *subscription) StopIntake() {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
 	if s.reader.options.LeaveGroup && s.route.members == 1 {
-		s.route.Unsubscribe()
+		s.route.Unsubscribe(nil)
 	}
 }
 

@@ -20,10 +20,14 @@ type contextReader struct {
 }
 
 func (r contextReader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
+	if r.ctx.Err() != nil {
+		return 0, context.Cause(r.ctx)
 	}
-	return r.in.Read(r.ctx, p)
+	n, err := r.in.Read(r.ctx, p)
+	if errors.Is(err, context.Canceled) {
+		err = context.Cause(r.ctx)
+	}
+	return n, err
 }
 
 // textReader converts UTF-16 with a byte order mark, as Windows PowerShell writes it,

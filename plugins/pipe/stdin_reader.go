@@ -4,9 +4,11 @@ package pipe
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
@@ -28,6 +30,13 @@ const (
 // maxBatch is the maximum number of lines parsed at a time.
 const maxBatch = 256
 
+// drainPatience is how long a shutdown waits for more input. A pipe cannot ask its writer to stop, but
+// that program has often received the same signal.
+const drainPatience = time.Second
+
+// errIdle ends the input of a shutdown after drainPatience.
+var errIdle = errors.New("no more input")
+
 // stdinReader reads standard input for all subscriptions, on one goroutine. It reads only
 // while a subscription has credit.
 type stdinReader struct {
@@ -40,6 +49,11 @@ type stdinReader struct {
 	ctx    context.Context //nolint:containedctx // cancels a read in progress
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the reader goroutine exits
+
+	// idle cancels a read, if one blocks for drainPatience during a drain. sr.mu guards these fields.
+	idle     *time.Timer
+	reading  bool
+	draining bool
 
 	decoder      envelope.Decoder // used only by the reader goroutine
 	warnSkipOnce sync.Once
@@ -68,7 +82,10 @@ func newStdinReader(in input, set settings.Settings, maxLine int, log *slog.Logg
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	i.ctx, i.cancel = context.WithCancel(context.Background())
-	i.in = contextReader{i.ctx, in}
+	readCtx, giveUp := context.WithCancelCause(i.ctx)
+	i.in = contextReader{readCtx, in}
+	i.idle = time.AfterFunc(time.Hour, func() { giveUp(errIdle) })
+	i.idle.Stop()
 	if !set.BinaryInput {
 		i.in = &textReader{raw: i.in}
 	}
@@ -120,11 +137,45 @@ func (sr *stdinReader) run() {
 			sr.endInput(nil)
 			return
 		default:
-			if err := sr.lines.fill(sr.in); err != nil {
+			if err := sr.fill(); err != nil {
 				sr.endInput(err)
 				return
 			}
 		}
+	}
+}
+
+// fill reads more input.
+func (sr *stdinReader) fill() error {
+	sr.setReading(true)
+	defer sr.setReading(false)
+	return sr.lines.fill(sr.in)
+}
+
+func (sr *stdinReader) setReading(on bool) {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	sr.reading = on
+	sr.watchIdle()
+}
+
+// drain makes the input end once it is idle.
+func (sr *stdinReader) drain() {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	sr.draining = true
+	sr.watchIdle()
+	sr.wakeAll()
+}
+
+// watchIdle runs the idle timer during the reads of a drain. sr.mu must be held.
+func (sr *stdinReader) watchIdle() {
+	switch {
+	case !sr.draining:
+	case sr.reading:
+		sr.idle.Reset(drainPatience)
+	default:
+		sr.idle.Stop()
 	}
 }
 
@@ -246,7 +297,7 @@ func (sr *stdinReader) endInput(err error) {
 		return // the read was canceled by shutdown, so the input itself has not ended
 	}
 	sr.inputEnded = true
-	if err != nil {
+	if err != nil && !errors.Is(err, errIdle) {
 		sr.readFault = fault.Permanent(core.FaultUnavailable, "%v (after line %d)", err, sr.lastLine)
 	}
 	sr.wakeAll()

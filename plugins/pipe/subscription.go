@@ -154,7 +154,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 		return b, nil
 	}
 	switch {
-	case i.settings.Loopback && i.readFault == nil:
+	case i.settings.Loopback && i.readFault == nil && !i.draining:
 		if !more() {
 			break // a retry copy may still need credit, so delay CaughtUp; see stopDelayingReceipt
 		}
@@ -186,6 +186,9 @@ func (s *subscription) Release(handles []any) {
 	s.stdin.mu.Unlock()
 	due.confirm()
 }
+
+// Drain delivers the rest of the input, until it ends or is idle.
+func (s *subscription) Drain() { s.stdin.drain() }
 
 // StopIntake ends loopback to this subscription. Queued and future loopback messages
 // are printed instead.

@@ -190,6 +190,12 @@ func (s *socket) awaitSubscribers(ctx context.Context) error {
 	return nil
 }
 
+// drain accepts no more peers, and asks the connected ones to stop sending.
+func (s *socket) drain() {
+	s.peers.StopListening() // do this first, so that the disconnects are not reported as lost peers
+	s.intake.Drain(max(time.Duration(s.endpoint.settings.Linger), minReceiverLinger))
+}
+
 // stopReading stops receiving; replies can still be sent. Queue and fan-out senders see
 // a half-close and stop sending.
 func (s *socket) stopReading() {

@@ -33,6 +33,9 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultUnsupported}}, len(vs))
 }
 
+// Drain asks the senders to stop. Receive continues until they have closed.
+func (s *subscription) Drain() { s.socket.drain() }
+
 // StopIntake stops receiving. Replies to in-flight requests can still be sent.
 func (s *subscription) StopIntake() { s.socket.stopReading() }
 

@@ -152,7 +152,7 @@ func probeStream(ctx context.Context, l link.Link, r *transportpb.Registration, 
 			if sent() {
 				if err = s.Recv(&frame.SubscribeResponse{}); err == nil {
 					return closeAndDrain(s.CloseSend, func() error { return s.Recv(&frame.SubscribeResponse{}) },
-						func() error { return s.Send(&frame.SubscribeRequest{Stop: true}) })
+						func() error { return s.Send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}) })
 				}
 			}
 		}

@@ -216,7 +216,7 @@ func (s *Sub) Barrier() {
 
 // Stop sends the "stop" message and waits for the plugin's "ended" message.
 func (s *Sub) Stop() {
-	s.sendRequest(&frame.SubscribeRequest{Stop: true})
+	s.sendRequest(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	if !s.waitFor(func() bool { return s.ended != nil || s.streamDone }) {
 		s.t.abortf(fixEnded, "the plugin did not answer stop with an ended message within %v", s.t.Subject.Wait)
 	}

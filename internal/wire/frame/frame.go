@@ -30,7 +30,7 @@ type SubscribeRequest struct {
 	Credit *Credit
 	Settle []VerdictRun
 	Seek   *transportpb.Seek
-	Stop   bool
+	Stop   *transportpb.SubscribeStop
 
 	ConfirmOwnership bool
 }

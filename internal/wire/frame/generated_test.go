@@ -77,8 +77,8 @@ func genRequest(r *SubscribeRequest) *pb.SubscribeRequest {
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Settle{Settle: s}}
 	case r.Seek != nil:
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Seek{Seek: r.Seek}}
-	case r.Stop:
-		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Stop{Stop: &pb.SubscribeStop{}}}
+	case r.Stop != nil:
+		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Stop{Stop: r.Stop}}
 	case r.ConfirmOwnership:
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_ConfirmOwnership{ConfirmOwnership: &pb.ConfirmOwnership{}}}
 	}
@@ -86,7 +86,7 @@ func genRequest(r *SubscribeRequest) *pb.SubscribeRequest {
 }
 
 func plainRequest(g *pb.SubscribeRequest) *SubscribeRequest {
-	r := &SubscribeRequest{Start: g.GetStart(), Seek: g.GetSeek(), Stop: g.GetStop() != nil, ConfirmOwnership: g.GetConfirmOwnership() != nil}
+	r := &SubscribeRequest{Start: g.GetStart(), Seek: g.GetSeek(), Stop: g.GetStop(), ConfirmOwnership: g.GetConfirmOwnership() != nil}
 	if c := g.GetCredit(); c != nil {
 		r.Credit = &Credit{Messages: c.Messages, Bytes: c.Bytes}
 	}

@@ -41,8 +41,8 @@ func (e *SubscribeRequestEncoder) Reset(r *SubscribeRequest) (refused *core.Faul
 		e.controlMessage, refused = appendGenerated(e.controlMessage, 1, r.Start, MaxWireSize)
 	case r.Seek != nil:
 		e.controlMessage, refused = appendGenerated(e.controlMessage, 4, r.Seek, MaxWireSize)
-	case r.Stop:
-		e.controlMessage = appendLength(e.controlMessage, 5, 0)
+	case r.Stop != nil:
+		e.controlMessage, refused = appendGenerated(e.controlMessage, 5, r.Stop, MaxWireSize)
 	case r.ConfirmOwnership:
 		e.controlMessage = appendLength(e.controlMessage, 6, 0)
 	default:
@@ -153,8 +153,8 @@ func (d *SubscribeRequestDecoder) decodeOneofField(tag uint64, m *reader, r *Sub
 		*r = SubscribeRequest{Seek: orNew(r.Seek)}
 		return merge(b, r.Seek)
 	case 5:
-		*r = SubscribeRequest{Stop: true}
-		return merge(b, &transportpb.SubscribeStop{})
+		*r = SubscribeRequest{Stop: orNew(r.Stop)}
+		return merge(b, r.Stop)
 	default:
 		*r = SubscribeRequest{ConfirmOwnership: true}
 		return merge(b, &transportpb.ConfirmOwnership{})

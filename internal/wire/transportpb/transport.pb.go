@@ -3580,7 +3580,11 @@ func (x *Seek) GetValue() []byte {
 
 // SubscribeStop tells the plugin to stop receiving.
 type SubscribeStop struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The host can still take the messages that the source would not redeliver. The plugin
+	// may ask its senders to stop, and deliver what it holds and what arrives until they have
+	// closed. A later stop without drain ends that at once.
+	Drain         bool `protobuf:"varint,1,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3613,6 +3617,13 @@ func (x *SubscribeStop) ProtoReflect() protoreflect.Message {
 // Deprecated: Use SubscribeStop.ProtoReflect.Descriptor instead.
 func (*SubscribeStop) Descriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SubscribeStop) GetDrain() bool {
+	if x != nil {
+		return x.Drain
+	}
+	return false
 }
 
 // ConfirmOwnership asks the plugin to check with its source that no other consumer
@@ -6665,8 +6676,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04Seek\x128\n" +
 	"\x04kind\x18\x01 \x01(\x0e2$.longshore.transport.v1.PositionKindR\x04kind\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"\x0f\n" +
-	"\rSubscribeStop\"\x12\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\"%\n" +
+	"\rSubscribeStop\x12\x14\n" +
+	"\x05drain\x18\x01 \x01(\bR\x05drain\"\x12\n" +
 	"\x10ConfirmOwnership\"\xfe\x04\n" +
 	"\x11SubscribeResponse\x12;\n" +
 	"\astarted\x18\x01 \x01(\v2\x1f.longshore.transport.v1.StartedH\x00R\astarted\x12D\n" +

@@ -123,8 +123,8 @@ func (w *worker) addToBatch() (took bool) {
 		w.settle(&result)
 	}
 	d.mu.Lock()
-	if joins && w.leave == nil && w.job.item.Caps.MaxDeliveries > 0 {
-		d.markRescues(w.job) // shutdown may have begun meanwhile
+	if joins && w.leave == nil && (d.needsRescue(w.job) || d.executor.NeedsRescue(w.job.item)) {
+		d.markRescues(w.job) // shutdown has begun or advanced meanwhile
 	}
 	switch {
 	case !joins:
@@ -145,15 +145,8 @@ func (w *worker) addToBatch() (took bool) {
 	return true
 }
 
-// mustDissolveBatch reports whether the batch has members that must not run, because a move has begun or
-// shutdown stores them.
-func (w *worker) mustDissolveBatch() bool {
-	d, members := w.d, w.batch.members
-	if d.moving {
-		return len(members) > 0
-	}
-	return !d.running() && slices.ContainsFunc(members, func(m member) bool { return m.job.item.Rescued })
-}
+// mustDissolveBatch reports whether the batch has members that must not run, because a move has begun.
+func (w *worker) mustDissolveBatch() bool { return w.d.moving && len(w.batch.members) > 0 }
 
 // dissolveBatch puts the members of an unfinished batch back in the queue. It releases the lock.
 func (w *worker) dissolveBatch() {

@@ -8,6 +8,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -37,6 +38,8 @@ type Config struct {
 	Batch *Batch
 	// Workers is how many deliveries or batches run at a time. The default is 1.
 	Workers int
+	// Values, if set, is the parent of the handlers' contexts. It must never end.
+	Values context.Context //nolint:containedctx // only its values are used
 	// Key, if set, returns a message's ordering key, or "" for none. Messages with the same
 	// key run one at a time, in order. It runs on the stream's reader.
 	Key func(m *core.Message) (string, error)
@@ -72,6 +75,7 @@ type Dispatcher struct {
 	fullLogged     time.Time
 
 	handlerWait handlerWait
+	rescuer     rescuer
 
 	paused  bool
 	halted  bool
@@ -101,7 +105,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 		workers: pool{goroutines: goroutines, work: make(chan struct{}, 1), more: make(chan struct{}, 1), closed: make(chan struct{})},
 		breaker: breaker{Circuit: c.Circuit},
 	}
-	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.ctx, d.cancel = context.WithCancel(cmp.Or(c.Values, context.Background()))
 	d.limiter.alarm.Fire = d.endThrottle
 	d.breaker.alarm.Fire, d.breaker.fetchAlarm.Fire = d.halfOpen, d.fetchProbe
 	d.breaker.refetchAlarm.Fire = d.endRefetch
@@ -139,10 +143,18 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 		return
 	}
 	d.executor.Enter(p)
-	d.markRescues()
+	if p == settlement.Draining {
+		d.markRescues()
+	}
+	if p == settlement.Cancelled && d.executor.CanStore() {
+		d.executor.RequeueRunning()
+	}
 	if p >= settlement.Cancelled {
 		d.cancel()
 		d.executor.Source.ExpireUnwatched()
+	}
+	if p == settlement.Cancelled {
+		d.RescueAll()
 	}
 	if p == settlement.Closed {
 		close(d.workers.closed)
@@ -175,6 +187,7 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 
 // Wake implements stream.Sink. It wakes one worker, which wakes the next if needed.
 func (d *Dispatcher) Wake() {
+	d.wakeRescuer()
 	switch p := &d.workers; {
 	case d.gathering != nil:
 		monitor.Signal(p.more)
@@ -293,6 +306,7 @@ func (in *intake) Prepare(d *frame.Deliveries) {
 
 // Enqueue implements stream.Sink.
 func (in *intake) Enqueue(items []*stream.Item) {
+	rescues := false
 	for i, item := range items {
 		if item.Origin == stream.FromStoredRetry && item.Local.JustAdded {
 			in.executor.AwaitReceipts(item)
@@ -311,6 +325,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		default:
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
+		rescues = rescues || in.executor.NeedsRescue(item)
 		item.Independent = in.isUnordered(j) || j.hasLockedKey()
 		if in.c.KeepOrder && j.key != nil {
 			item.OrderKey = j.key.name
@@ -329,8 +344,10 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	clear(in.keys)
 	in.keys = in.keys[:0]
 	in.passOverCostlyProbes()
-	if !in.running() || in.Held().Has(Claims) {
-		in.markRescues() // deliveries in transit can arrive after shutdown has begun
+	if rescues {
+		in.markRescues()
+	}
+	if !in.running() || in.Held().Has(Claims) { // deliveries can arrive after shutdown has begun
 		in.Sweep(nil)
 	}
 	in.Wake()
@@ -376,7 +393,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 
 // admit takes a delivery's share of the quota or the rate limit. It may release the lock.
 func (d *Dispatcher) admit(keys *ownedKeys) bool {
-	if !d.moving && d.c.Pace != nil && !d.limiter.lifted && !d.permit(keys) {
+	if !d.moving && d.c.Pace != nil && !d.permit(keys) {
 		return false
 	}
 	return !d.moving || !d.running() || (d.queue.ready() || keys.hasBacklog()) && d.quota.Take(1) > 0
@@ -386,7 +403,6 @@ func (d *Dispatcher) admit(keys *ownedKeys) bool {
 type limiter struct {
 	permits   int  // how many more deliveries may start without a call of Config.Pace
 	throttled bool // no delivery may start until the alarm fires
-	lifted    bool // the limit is off, because shutdown only stores the deliveries
 	alarm     clock.Alarm
 }
 
@@ -404,11 +420,11 @@ func (d *Dispatcher) permit(keys *ownedKeys) bool {
 		if wait <= 0 {
 			l.permits++
 		} else {
-			l.throttled = !l.lifted
+			l.throttled = true
 			d.executor.Clock.Set(&l.alarm, now.Add(wait))
 		}
 	}
-	return (l.permits > 0 || l.lifted) && !d.Held().Has(Starts)
+	return l.permits > 0 && !d.Held().Has(Starts)
 }
 
 func (d *Dispatcher) endThrottle() {

@@ -5,7 +5,7 @@ package dispatch
 import "github.com/longshore-go/longshore/host/internal/consume/settlement"
 
 // Activity is a set of things that a subscription does, and that a hold can stop.
-type Activity uint8
+type Activity uint16
 
 // The activities.
 const (
@@ -25,6 +25,8 @@ const (
 	IntakeStalls
 	// Idling means concluding from a lack of deliveries that the source has none.
 	Idling
+	// Rescues store the deliveries that the source might not deliver again.
+	Rescues
 
 	// work is the part of a hold that a shutdown can override.
 	work = Starts | Batches | Claims
@@ -75,6 +77,8 @@ var holds = [...]hold{
 
 	// The endpoint is moving to another broker.
 	{(*Dispatcher).Moving, Claims | QueueStalls | Idling, 0},
+	// The move decides which messages are stored.
+	{func(d *Dispatcher) bool { return d.moving && d.running() }, Rescues, 0},
 	// The move must not store this subscription's messages, or has reached its limit.
 	{func(d *Dispatcher) bool { return d.moving && (!d.storing() || d.quota.Exhausted()) }, everything, byShutdown},
 	// The move waits for room in the journal. Only a replica with a queued delivery asks for room.
@@ -84,15 +88,17 @@ var holds = [...]hold{
 	{func(d *Dispatcher) bool { return d.executor.Source.Seeking() }, work | Keeping | IntakeStalls | Idling, byShutdown},
 	// A message has failed fast, so a shutdown is about to begin.
 	{func(d *Dispatcher) bool { return d.halted }, work | Keeping, byShutdown},
-	// The shutdown timeout is almost over.
-	{func(d *Dispatcher) bool { return d.executor.Phase() >= settlement.Cancelled }, work, 0},
+	// Shutdown has no more time for handlers.
+	{func(d *Dispatcher) bool { return d.rescuer.all || d.executor.Phase() >= settlement.Cancelled }, work, 0},
+	// Rescued deliveries are on their way to the journal.
+	{func(d *Dispatcher) bool { return d.rescuer.busy }, Starts | Batches, 0},
 
 	// Too many messages wait in the journal for a failing destination.
 	{func(d *Dispatcher) bool { return d.executor.BacklogFull().Reason != "" }, reading, byMove},
 	// Too many messages wait for a journal write.
-	{func(d *Dispatcher) bool { return d.executor.Congested() }, Starts, 0},
+	{func(d *Dispatcher) bool { return d.executor.Congested() }, Starts | Rescues, 0},
 	// Another replica may have been given the deliveries.
-	{func(d *Dispatcher) bool { return d.executor.Source.Unconfirmed() }, Starts, 0},
+	{func(d *Dispatcher) bool { return d.executor.Source.Unconfirmed() }, Starts | Rescues, 0},
 }
 
 // Held returns the activities that are stopped now. Do not keep the result, because some holds depend on the clock.
@@ -110,6 +116,9 @@ func (d *Dispatcher) Held() (held Activity) {
 		if !held.Has(stops) && h.applies(d) {
 			held |= stops
 		}
+	}
+	if d.rescuer.all { // no handler runs, so there is no reason to leave messages in the plugin
+		held &^= Credit
 	}
 	return held
 }

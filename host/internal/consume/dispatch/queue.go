@@ -31,7 +31,7 @@ type job struct {
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	ownsKey bool
 	// diverted means that the job is stored or republished without running: to wait for an earlier job of its
-	// key, for a move between brokers, or because shutdown could otherwise lose it.
+	// key, for a move between brokers, or for a rescue.
 	diverted bool
 	moved    bool
 	// nearLimit means that a few more ack timeouts would make the source discard the message.
@@ -259,6 +259,7 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 // release frees a worker's keys.
 func (q *queue) release(o *ownedKeys) {
 	if o.passed != nil {
+		o.passed.diverting = false
 		q.endOffer(o.passed)
 		o.passed = nil
 	}
@@ -390,8 +391,9 @@ type passing struct {
 	ownerCanStay  bool // the owner is not near the source's delivery limit
 	// offered means that the key is in queue.passable, or that a worker is diverting one of its
 	// jobs. While set, it counts as one reference in key.refs.
-	offered bool
-	sharers int // diverted jobs that have not yet released the key
+	offered   bool
+	diverting bool // a worker is diverting one of its jobs
+	sharers   int  // diverted jobs that have not yet released the key
 }
 
 // nextToPass returns the index in k.backlog.items of the job to divert while the key is owned, or -1.
@@ -441,7 +443,7 @@ func (q *queue) popPassing(o *ownedKeys) (job, bool) {
 		q.backlog--
 		k.refs--
 		k.sharers++
-		o.passed = k
+		o.passed, k.diverting = k, true
 		return j, true
 	}
 	return job{}, false

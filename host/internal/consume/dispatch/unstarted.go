@@ -2,12 +2,7 @@
 
 package dispatch
 
-import (
-	"github.com/longshore-go/longshore/host/internal/consume/settlement"
-	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
-)
-
-// This file returns or stores the deliveries that this replica will not start soon.
+// This file returns the deliveries that this replica will not start soon.
 
 // ReturnUnstarted implements stream.Sink, so that a paused or slow replica does not keep messages
 // from idle ones. A job stays if a later message could overtake it.
@@ -93,45 +88,3 @@ func (d *Dispatcher) isUnordered(j job) bool { return j.key == nil && d.c.Worker
 
 // hasLockedKey reports whether the source delivers no other message of the job's key to another replica.
 func (j job) hasLockedKey() bool { return j.key != nil && j.item.LocksKey(j.key.name) }
-
-// markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
-// limit, and all earlier jobs with the same keys. decoded is a job that is about to join a batch.
-func (d *Dispatcher) markRescues(decoded ...job) {
-	if d.executor.Phase() != settlement.Draining {
-		return
-	}
-	each := func(visit func(job)) {
-		d.queue.each(visit)
-		for z := range d.snoozed {
-			visit(z.job)
-		}
-		if d.gathering != nil {
-			for _, m := range d.gathering.members {
-				visit(m.job)
-			}
-		}
-		for _, j := range decoded {
-			visit(j)
-		}
-	}
-	newest := make(map[*key]uint64)
-	each(func(j job) {
-		j.item.Rescued = j.item.Rescued || d.executor.NeedsRescue(j.item)
-		if j.item.Rescued {
-			d.limiter.lifted, d.limiter.throttled = true, false
-		}
-		if j.item.Rescued && j.key != nil {
-			newest[j.key] = max(newest[j.key], j.item.ID)
-		}
-	})
-	each(func(j job) {
-		if j.item.Origin == stream.FromPlugin && j.item.ID < newest[j.key] {
-			j.item.Rescued = true
-		}
-	})
-	for z := range d.snoozed {
-		if z.job.item.Rescued {
-			d.endEarly(z)
-		}
-	}
-}

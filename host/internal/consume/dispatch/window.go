@@ -98,6 +98,10 @@ func (d *Dispatcher) resize() {
 		return
 	}
 	source := d.executor.Source
+	if d.rescuer.all { // the journal stores a whole window in one commit
+		source.Resize(d.c.Concurrency(), d.auto.Max-d.c.Concurrency())
+		return
+	}
 	fromJournal := d.queue.stored + d.queue.replayed
 	waiting := source.Unsettled() - d.queue.arrived.len() - fromJournal - d.pace.running
 	if d.gathering != nil {

@@ -143,6 +143,7 @@ func (w *worker) next() (ok bool) {
 // sleep releases the lock until there may be work.
 func (w *worker) sleep() {
 	w.reportPace()
+	w.d.wakeRescuer()
 	p := &w.d.workers
 	p.idle++
 	w.d.mu.Unlock()

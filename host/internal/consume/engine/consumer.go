@@ -47,6 +47,8 @@ type Options struct {
 	DrainLimit   time.Duration // the shutdown timeout, which also limits a handover; 0 for none
 	// Memory, if set, lowers the window's byte credit.
 	Memory *budget.Budget
+	// Drains means that shutdown also takes the messages that wait in the plugin, if the source would lose them.
+	Drains bool
 	// NeedsJournal means that no message can be handled while the journal fails.
 	NeedsJournal bool
 	// Broken is called when a stream fails; see stream.Options.Broken.

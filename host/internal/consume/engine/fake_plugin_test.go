@@ -132,7 +132,7 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 			answer.Fault = &transportpb.Fault{Message: "the broker does not answer"}
 		}
 		p.respond(frame.SubscribeResponse{Ownership: answer})
-	case r.Stop:
+	case r.Stop != nil:
 		p.stops++
 		p.needNoBacklog("shutdown")
 		if !p.noEnd {

@@ -7,27 +7,39 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (
+	// intakeTimeout replaces a missing shutdown timeout for a draining plugin, whose senders may never close.
+	intakeTimeout = 20 * time.Second
 	// endTimeout limits how long to wait for the plugin after a Stop request, and after half-closing the stream.
 	endTimeout = 5 * time.Second
 	// lateEndTimeout is the time for sending the last verdicts after the shutdown timeout.
 	lateEndTimeout = 200 * time.Millisecond
 )
 
-// StopIntake asks the plugin for no more deliveries. Unstarted and waiting deliveries are
-// left to the broker, unless that would lose them or a handover needs them.
+// StopIntake asks the plugin for no more deliveries, except those that the source would lose. Unstarted and
+// waiting deliveries are left to the broker, unless that would lose them or a handover needs them.
 func (c *Consumer) StopIntake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.executor.Phase() == settlement.Running {
+	if c.executor.Phase() != settlement.Running {
+		return
+	}
+	// A paused subscription must not run its backlog, so it can only store it.
+	paused := c.dispatcher.Held().Has(dispatch.Credit)
+	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain()
+	if !drains {
 		c.source.Stop()
-		c.source.HandOverAll()
-		c.dispatcher.Enter(settlement.Draining)
+	}
+	c.source.HandOverAll()
+	c.dispatcher.Enter(settlement.Draining)
+	if drains && paused {
+		c.dispatcher.RescueAll()
 	}
 }
 
@@ -36,15 +48,16 @@ func (c *Consumer) StopIntake() {
 // scheduler, which drains separately.
 func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	c.StopIntake()
+	left := intakeTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		left := time.Until(deadline)
-		defer time.AfterFunc(left-stream.CancelLead(left), c.cancelHandlers).Stop()
+		left = time.Until(deadline)
+		defer c.after(left*3/4, c.cancelIfDraining).Stop()
+		defer c.after(left-stream.CancelLead(left), c.cancelHandlers).Stop()
 	}
-	stopping, cancel := context.WithTimeout(ctx, endTimeout)
-	defer cancel()
-	_ = c.mu.Wait(stopping, func() bool { return !c.source.Delivering() }) // a silent plugin must not block shutdown
+	defer c.after(left/2, c.dispatcher.RescueAll).Stop()
+	c.endStream(ctx, left-stream.CancelLead(left))
 	if c.mu.Wait(ctx, func() bool { return c.executor.Idle() && c.dispatcher.Empty() }) != nil {
-		c.cancelHandlers()
+		c.locked(func() { c.dispatcher.Enter(settlement.TimedOut) })
 	}
 	c.locked(func() { a = c.executor.Abandon() })
 	c.closeStream(ctx)
@@ -71,7 +84,32 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-func (c *Consumer) cancelHandlers() { c.locked(func() { c.dispatcher.Enter(settlement.Cancelled) }) }
+// after calls f with the lock held, once d has passed.
+func (c *Consumer) after(d time.Duration, f func()) *time.Timer {
+	return time.AfterFunc(d, func() { c.locked(f) })
+}
+
+func (c *Consumer) cancelHandlers() { c.dispatcher.Enter(settlement.Cancelled) }
+
+// cancelIfDraining cancels the handlers early if the plugin has more to store. Their keys' later
+// messages may be filling the window.
+func (c *Consumer) cancelIfDraining() {
+	if c.source.Draining() && c.executor.CanStore() {
+		c.cancelHandlers()
+	}
+}
+
+// endStream waits for the plugin's last delivery. It lets the plugin drain for the given time.
+func (c *Consumer) endStream(ctx context.Context, drainFor time.Duration) {
+	draining, cancel := context.WithTimeout(ctx, drainFor)
+	defer cancel()
+	if c.mu.Wait(draining, func() bool { return !c.source.Draining() }) != nil {
+		c.locked(c.source.Stop)
+	}
+	stopping, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
+	_ = c.mu.Wait(stopping, func() bool { return !c.source.Delivering() }) // a silent plugin must not block shutdown
+}
 
 func (c *Consumer) closeStream(ctx context.Context) {
 	timeout := endTimeout

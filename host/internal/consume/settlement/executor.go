@@ -110,6 +110,8 @@ type Env struct {
 type Dispatcher interface {
 	// Redeliver runs the item of s again after a delay, and takes over its key if s owns it.
 	Redeliver(s *Settlement, item *stream.Item, delay time.Duration, keyErr error)
+	// Requeue queues an item for shutdown to store. It takes over the key if ownsKey is set.
+	Requeue(item *stream.Item, key string, ownsKey bool)
 	// ReleaseKey lets the next delivery of a key start. wake is false if the caller is a worker.
 	ReleaseKey(key string, wake bool)
 	// Halt stops starting deliveries, because shutdown is about to begin.

@@ -224,7 +224,8 @@ func (d *sends) listPending(p Pending, add func(Pending)) {
 // would keep the message, the wait continues until the publish timeout. The lock is held.
 func (d *sends) release() {
 	if returns := d.s.item.Returns(); (returns || d.s.decision.Journal) && !d.followsStored() {
-		d.s.e.Lock.After(func() { d.stopWaiting(returns) })
+		stuckToo := returns || d.s.e.Phase() >= Cancelled
+		d.s.e.Lock.After(func() { d.stopWaiting(stuckToo) })
 	}
 }
 

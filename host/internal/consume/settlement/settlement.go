@@ -81,6 +81,9 @@ func (s *Settlement) Open() bool {
 // Decide returns whether the message is retried, waits or is given up, for Settle to carry out. It fills in r if
 // no handler has run. probe means that the delivery tests an open circuit, and stays unacked if it fails.
 func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
+	if (!r.succeeded() || len(r.Publishes) > 0) && !s.item.Returns() {
+		s.endRun()
+	}
 	d := &s.decision
 	switch {
 	case s.admission == withdrawn, s.admission == handled && s.takenOver():
@@ -99,6 +102,9 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	if s.e.Phase() >= Cancelled && s.admission != overLimit && !r.succeeded() && !kept {
 		// The handler probably failed because shutdown cancelled it, so discard its result.
 		*r, d.fate = HandlerResult{}, fate.Fate{}
+		if !s.item.Returns() && s.e.CanStore() { // it returned too early for RequeueRunning
+			d.fate, d.outage = fate.Fate{Action: fate.WaitInJournal}, noPublishOutage
+		}
 		s.e.noteCancelled(s.item)
 	}
 	return d.fate
@@ -141,7 +147,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
-// Divert stores a delivery without running its handler: at shutdown, during a move, or because its key is blocked.
+// Divert stores a delivery without running its handler: to rescue it, during a move, or because its key is blocked.
 // Without a journal, it republishes the message to its queue. due may be zero. The result is that of Settle.
 func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	s.Open()

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The methods in this file need the lock, except Phase and noteCancelled.
+// The methods in this file need the lock, except Phase, CanStore, noteCancelled and endRun.
 
 // MaxNamed is how many deliveries Abandoned lists by name.
 const MaxNamed = 16
@@ -25,6 +25,7 @@ const (
 	Running   Phase = iota
 	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started or stored
 	Cancelled       // handlers are cancelled, and only their successes still count
+	TimedOut        // nothing more is stored
 	Closed          // all waits are abandoned
 )
 
@@ -97,8 +98,8 @@ func (e *Executor) Abandon() Abandoned {
 
 // TakeLost returns how many messages shutdown has lost since the last call.
 func (e *Executor) TakeLost() int {
-	n := e.abandoned.Lost
-	e.abandoned.Lost = 0
+	n := e.abandoned.Lost + e.abandoned.Unhandled
+	e.abandoned.Lost, e.abandoned.Unhandled = 0, 0
 	return n
 }
 
@@ -110,12 +111,14 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 	}
 	phase := e.Phase()
 	switch {
-	case item.Void() == core.VoidReturns, phase >= Cancelled, item.ID > e.lastWanted:
+	case item.Void() == core.VoidReturns, phase >= TimedOut, item.ID > e.lastWanted:
 		return true
 	case item.Leaving():
-		return item.LeftToNextOwner()
+		return phase == Cancelled || item.LeftToNextOwner()
+	case !item.Returns():
+		return phase == Cancelled && !e.CanStore()
 	}
-	return phase == Draining && item.Returns() && !e.canRescue(item)
+	return phase != Running && !e.canRescue(item)
 }
 
 // Discard ends an unwanted item. If the broker will redeliver it, it gets no verdict, so that a broker
@@ -157,13 +160,40 @@ type handBacks struct {
 	endangered int               // how many returned messages have at most one delivery left
 }
 
-// NeedsRescue reports whether shutdown must store a queued item instead of handing it back.
+// CanStore reports whether a journal can keep the subscription's messages.
+func (e *Executor) CanStore() bool { return e.rules.Journal }
+
+// NeedsRescue reports whether a queued item must be stored, because a few more restarts would make the source
+// discard it. A crash gives no warning, so a redelivered item does not wait for a shutdown.
 func (e *Executor) NeedsRescue(item *stream.Item) bool {
 	if item.Caps.MaxDeliveries == 0 || !item.Returns() {
 		return false
 	}
 	a := attempt{e: e, item: item, caps: item.Caps, deliveries: item.Delivery().Attempt}
+	if a.deliveries <= 1 && e.Phase() == Running {
+		return false
+	}
 	return a.fateOf(fate.Case{Blame: fate.BlameNobody, Leaving: true}).Action == fate.WaitInJournal
+}
+
+// RequeueRunning gives the dispatcher a replacement for each running delivery that the source would not
+// redeliver. It does not wait for the handlers, which may ignore their cancellation.
+func (e *Executor) RequeueRunning() {
+	for _, s := range e.active {
+		if s.item != nil && s.item.Running() && !s.item.Returns() {
+			ownsKey := s.OwnsKey
+			s.OwnsKey = false
+			e.Dispatcher.Requeue(s.item.Replace(), s.Key, ownsKey)
+		}
+	}
+}
+
+// endRun keeps RequeueRunning from replacing a delivery whose handler has returned. Both could otherwise
+// store the message, the second time after later ones of its key.
+func (s *Settlement) endRun() {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	s.item.SetRunning(false)
 }
 
 // canRescue reports whether shutdown may store an item. It may not if an earlier item of its key went back

@@ -39,7 +39,7 @@ const (
 	alarmRang   event = iota // the wait's alarm has fired
 	takenBack                // the broker redelivers the message
 	reassigning              // a handover or the ownership of the key may have changed
-	draining                 // shutdown has reached the phase Draining or Cancelled
+	draining                 // shutdown has reached a phase before Closed
 	abandoned                // shutdown can wait no longer, so every wait must end
 )
 
@@ -287,7 +287,7 @@ func (w delayWait) drain() {
 	switch {
 	case s.item != nil && s.item.Returns(), waiting != nil && waiting.Loopback() && !s.decision.Journal:
 		s.waiter.endWith(core.ResultCut)
-	case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
+	case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() >= Cancelled):
 		s.waiter.endWith(core.ResultDone) // store or publish the copy early rather than lose it
 	}
 }
@@ -517,8 +517,11 @@ func (e *Executor) MayStore() int { return max(len(e.active), e.storing) }
 func storeLocally(s *Settlement) (done, waits bool) {
 	e, r := s.e, &s.run
 	var key string
-	if s.OwnsKey {
+	ownsKey := s.OwnsKey
+	if ownsKey {
 		key = s.Key
+	} else if r.purpose == diverting && s.item.Rescued {
+		key = s.item.OrderKey
 	}
 	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
 	case dead && s.stored():
@@ -543,7 +546,7 @@ func storeLocally(s *Settlement) (done, waits bool) {
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	e.storing++
-	if key != "" {
+	if ownsKey {
 		// Once the write is queued, the journal blocks the key. The next message can follow it there
 		// without waiting for the commit.
 		e.Dispatcher.ReleaseKey(key, true)

@@ -35,7 +35,7 @@ type Item struct {
 	OrderKey string
 	// Independent means that the message has no order to keep, or that the source holds back its key's later messages.
 	Independent bool
-	// Rescued means that shutdown stores the message, because the source might not deliver it again.
+	// Rescued means that the message is stored without running, because the source might not deliver it again.
 	Rescued bool
 	// Requeued means that this stream has requeued the message before.
 	Requeued bool
@@ -203,9 +203,27 @@ func (i *Item) Redeliver() {
 	i.conn.source.status.Received++
 }
 
+// Replace voids an item whose handler is still running, and returns a new item for its message. The caller
+// must keep that message, because the original now counts as redelivered.
+func (i *Item) Replace() *Item {
+	c := i.conn
+	next := &Item{ID: i.ID, Received: i.Received, Caps: i.Caps, OrderKey: i.OrderKey, conn: c, frame: i.frame, index: i.index}
+	next.void.Store(uint32(core.VoidGone))
+	i.frame.Retain(1)
+	i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
+	i.markGivenBack()
+	c.window.add(next)
+	c.window.refund(next)
+	c.source.status.Received++
+	return next
+}
+
 // Recycle ends the item's life. The caller must not use it again.
 func (i *Item) Recycle() {
 	c := i.conn
+	if c.source.intake == intakeDraining && i.Origin == FromPlugin && !i.settled {
+		i.GiveBack() // the plugin needs the credit to finish
+	}
 	i.DropFrame()
 	if i.Leaving() {
 		i.endHandover()

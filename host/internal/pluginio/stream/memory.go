@@ -25,6 +25,9 @@ func (i *Item) MarkWaiting() {
 // after MarkWaiting.
 func (i *Item) SetRunning(on bool) { i.running = on }
 
+// Running reports whether a handler has the item.
+func (i *Item) Running() bool { return i.running }
+
 // SetProbing lifts the memory budget while a circuit breaker prefetches messages to probe with.
 func (s *Source) SetProbing(on bool) {
 	s.probing = on

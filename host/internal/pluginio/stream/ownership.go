@@ -85,7 +85,7 @@ func (c *conn) followLease() {
 	case !now.Before(until):
 	case now.Before(o.until), o.until.IsZero() && c.lastID == 0:
 		c.ownUntil(until)
-	case s.intake != intakeStopped && !c.ended():
+	case s.intake < intakeDraining && !c.ended():
 		c.detach(nil)
 		s.advance(Ended, errLeaseLapsed)
 	}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -115,6 +116,7 @@ type intake uint8
 const (
 	intakeWaiting intake = iota // before Grant
 	intakeOpen
+	intakeDraining // the plugin delivers only what its source would lose
 	intakeStopped
 )
 
@@ -158,7 +160,7 @@ func (s *Source) Attach(a Attachment, window frame.Credit, sink Sink) {
 	s.conn = newConn(s, a, window, sink)
 	s.advance(Reading, nil)
 	s.status.Unacked = 0
-	s.conn.out.stop = s.intake == intakeStopped
+	s.conn.out.stop = s.intake >= intakeDraining
 	s.updateByteCredit()
 	s.sendCredit()
 	if s.intake == intakeOpen {
@@ -209,6 +211,22 @@ func (s *Source) Stop() {
 		c.endSeek(ErrDetached)
 	}
 }
+
+// Drain is like Stop, but first lets the plugin deliver the messages that its source would lose. It does
+// nothing and returns false if there can be none.
+func (s *Source) Drain() bool {
+	loses := func(c core.Capabilities) bool { return c.Unsettled == core.UnsettledLost }
+	if s.intake != intakeOpen || !s.Delivering() || !slices.ContainsFunc(s.conn.Profiles, loses) {
+		return false
+	}
+	s.intake, s.conn.out.drain = intakeDraining, true
+	monitor.Signal(s.conn.wake)
+	s.conn.endSeek(ErrDetached)
+	return true
+}
+
+// Draining reports whether the plugin has not finished a Drain.
+func (s *Source) Draining() bool { return s.intake == intakeDraining && s.Delivering() }
 
 // CloseSend sends the last verdicts, half-closes the stream and waits for its end.
 // The caller does not hold the lock.
@@ -281,8 +299,9 @@ func (s *Source) FlushLogs() {
 }
 
 func (s *Source) sendCredit() {
+	receives := s.intake == intakeOpen || s.intake == intakeDraining
 	// A plugin starts without credit, so it need not be sent a zero.
-	if c := s.conn; c != nil && s.intake == intakeOpen && (c.window.granted || !s.withheld) {
+	if c := s.conn; c != nil && receives && (c.window.granted || !s.withheld) {
 		c.window.granted, c.out.credit = true, true
 		monitor.Signal(c.wake)
 	}

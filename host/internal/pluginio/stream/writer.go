@@ -21,12 +21,13 @@ type requests struct {
 	runs     []frame.VerdictRun
 	verdicts uint64 // the number of queued verdicts, without lease extensions
 	seek     *transportpb.Seek
+	drain    bool
 	stop     bool
 	confirm  bool
 }
 
 func (q *requests) empty() bool {
-	return !q.credit && len(q.runs) == 0 && q.seek == nil && !q.stop && !q.confirm
+	return !q.credit && len(q.runs) == 0 && q.seek == nil && !q.drain && !q.stop && !q.confirm
 }
 
 // add queues a verdict. Equal verdicts for consecutive deliveries form one run.
@@ -62,6 +63,11 @@ func (q *requests) send(to link.SubscribeStream, credit frame.Credit) error {
 			return err
 		}
 	}
+	if q.drain { // before the credit, which is not meant for other messages
+		if err := to.Send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{Drain: true}}); err != nil {
+			return err
+		}
+	}
 	if q.credit {
 		if err := to.Send(&frame.SubscribeRequest{Credit: new(credit)}); err != nil {
 			return err
@@ -78,7 +84,7 @@ func (q *requests) send(to link.SubscribeStream, credit frame.Credit) error {
 		}
 	}
 	if q.stop {
-		return to.Send(&frame.SubscribeRequest{Stop: true})
+		return to.Send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
 	}
 	return nil
 }

@@ -43,10 +43,12 @@ type Receiver struct {
 	deliveries []pluginapi.Delivery
 	results    []pluginapi.Result
 
-	box     inbox
-	voids   []*handle
-	fault   *core.Fault
-	stopped bool
+	box   inbox
+	voids []*handle
+	fault *core.Fault
+	// draining means that Receive returns only the messages that the broker would not redeliver.
+	draining bool
+	stopped  bool
 }
 
 func (rc *Receiver) void(h *handle) {
@@ -56,7 +58,7 @@ func (rc *Receiver) void(h *handle) {
 	}
 }
 
-// Receive waits for deliveries or voids. It returns io.EOF after StopIntake.
+// Receive waits for deliveries or voids. It returns io.EOF after StopIntake, or at the end of Drain.
 func (rc *Receiver) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	for ctx.Err() == nil {
 		if b, ok, err := rc.poll(room); ok || err != nil {
@@ -74,7 +76,7 @@ func (rc *Receiver) Receive(ctx context.Context, room pluginapi.Room) (pluginapi
 func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err error) {
 	rc.in.mu.Lock()
 	b.Voids, rc.voids = groupVoids(rc.voids), nil
-	if rc.stopped || rc.in.closed {
+	if rc.stopped || rc.in.closed || rc.draining && len(rc.box.items) == 0 {
 		err = io.EOF
 	} else {
 		rc.fill(room)
@@ -185,6 +187,27 @@ func groupVoids(handles []*handle) (voids []pluginapi.Void) {
 	return voids
 }
 
+// Drain takes no more messages from the route, and returns to it those that the broker will redeliver.
+// Receive delivers the others. Later calls do nothing.
+func (rc *Receiver) Drain() {
+	rt, in := rc.route, rc.in
+	in.mu.Lock()
+	defer in.unlock()
+	if rc.stopped || rc.draining {
+		return
+	}
+	rc.draining = true
+	rt.leave(rc)
+	for _, it := range rc.box.drain() {
+		if in.persistent && it.handle.queued() {
+			rt.box.push(it)
+		} else {
+			rc.box.push(it)
+		}
+	}
+	monitor.Signal(rc.wake)
+}
+
 // StopIntake returns the queued messages to the route. Settle keeps working.
 func (rc *Receiver) StopIntake() {
 	rt, in := rc.route, rc.in
@@ -194,7 +217,7 @@ func (rc *Receiver) StopIntake() {
 		return
 	}
 	rc.stopped = true
-	rt.members = slices.DeleteFunc(rt.members, func(other *Receiver) bool { return other == rc })
+	rt.leave(rc)
 	switch next := rt.next(); {
 	case in.closed || rt.removed:
 		in.abandon(&rc.box)

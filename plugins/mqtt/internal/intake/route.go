@@ -74,6 +74,10 @@ func (rt *Route) Open() *Receiver {
 	return rc
 }
 
+func (rt *Route) leave(rc *Receiver) {
+	rt.members = slices.DeleteFunc(rt.members, func(other *Receiver) bool { return other == rc })
+}
+
 // Fail makes the receivers return f once their queues are empty.
 func (rt *Route) Fail(f *core.Fault) {
 	rt.in.mu.Lock()

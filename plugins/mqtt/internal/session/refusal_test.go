@@ -124,7 +124,7 @@ func TestReconnectSkipsTheSubscribeBackoff(t *testing.T) {
 			t.Errorf("logged %d times: %s", n, &d.log)
 		}
 		d.reply(65284, packet.CodeQuota)
-		d.unsubscribe(a) // sends nothing, because the server refused the filter
+		d.unsubscribe(a, nil) // sends nothing, because the server refused the filter
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		expect(t, w.sent(t))

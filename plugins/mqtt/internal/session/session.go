@@ -104,16 +104,17 @@ func (r *Route) Leave() {
 	if r.session.c.Persistent {
 		r.session.subs.abandon(r.sub)
 	} else {
-		r.session.subs.unsubscribe(r.sub)
+		r.session.subs.unsubscribe(r.sub, nil)
 	}
 }
 
-// Unsubscribe removes the filter at the broker, even from a persistent session.
-func (r *Route) Unsubscribe() { r.session.subs.unsubscribe(r.sub) }
+// Unsubscribe removes the filter at the broker, even from a persistent session. done may be nil. It is called
+// when the broker has answered, or at once if there is nothing to ask, but not after a disconnect.
+func (r *Route) Unsubscribe(done func()) { r.session.subs.unsubscribe(r.sub, done) }
 
 // Forget unsubscribes and deletes the route.
 func (r *Route) Forget() {
-	r.session.subs.unsubscribe(r.sub)
+	r.session.subs.unsubscribe(r.sub, nil)
 	r.session.subs.remove(r.sub)
 	r.route.Remove()
 }

@@ -66,6 +66,12 @@ type sub struct {
 	fault   *core.Fault
 }
 
+// request is a SUBSCRIBE or UNSUBSCRIBE that the broker has not answered.
+type request struct {
+	sub          *sub   // nil for an UNSUBSCRIBE
+	unsubscribed func() // may be nil
+}
+
 // subscriptions keeps filters subscribed across lost sessions and transient refusals.
 type subscriptions struct {
 	log   *slog.Logger
@@ -75,7 +81,7 @@ type subscriptions struct {
 	link   link // the current link; nil while disconnected
 	limits client.Limits
 	subs   []*sub
-	asks   map[uint16]*sub // pending requests by packet identifier; the value is nil for an UNSUBSCRIBE
+	asks   map[uint16]request // by packet identifier
 	next   uint16
 	timer  *time.Timer
 	timers sync.WaitGroup
@@ -83,7 +89,7 @@ type subscriptions struct {
 }
 
 func newSubscriptions(log *slog.Logger, state func(up bool, reason string)) *subscriptions {
-	return &subscriptions{log: log, state: state, asks: make(map[uint16]*sub), next: firstID}
+	return &subscriptions{log: log, state: state, asks: make(map[uint16]request), next: firstID}
 }
 
 // declare registers a filter, so that overlaps are found before subscribing.
@@ -139,26 +145,32 @@ func (s *subscriptions) qos(u *sub) byte {
 	return u.level
 }
 
-// unsubscribe removes the filter at the broker, without waiting for the UNSUBACK.
-func (s *subscriptions) unsubscribe(u *sub) {
+// unsubscribe implements Route.Unsubscribe.
+func (s *subscriptions) unsubscribe(u *sub, done func()) {
+	if asked := s.sendUnsubscribe(u, done); !asked && done != nil {
+		done()
+	}
+}
+
+// sendUnsubscribe reports whether it has asked the broker.
+func (s *subscriptions) sendUnsubscribe(u *sub, done func()) bool {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if u.stage == off {
-		s.mu.Unlock()
-		return
+		return false
 	}
 	u.proven, u.rejoins = false, false
 	was := u.stage
 	s.answer(u, off, fault.Permanent(core.FaultCanceled, "subscribe to %q: canceled", u.filter.Wire()))
-	l := s.link
-	if l == nil || was == wanted {
-		s.mu.Unlock()
-		return
+	if s.link == nil || was == wanted {
+		return false
 	}
-	if id := s.free(); id != 0 {
-		s.asks[id] = nil
-		l.Unsubscribe(id, u.filter.Wire())
+	id := s.free()
+	if id == 0 {
+		return false
 	}
-	s.mu.Unlock()
+	s.asks[id] = request{unsubscribed: done}
+	return s.link.Unsubscribe(id, u.filter.Wire())
 }
 
 // abandon stops requesting a filter that was never granted, because that filter may be what makes
@@ -274,7 +286,7 @@ func (s *subscriptions) ask() {
 		if !s.link.Subscribe(id, filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {
 			break
 		}
-		u.stage, u.id, s.asks[id] = asked, id, u
+		u.stage, u.id, s.asks[id] = asked, id, request{sub: u}
 	}
 	s.arm(next)
 }
@@ -310,7 +322,8 @@ func (s *subscriptions) free() uint16 {
 // acked handles a SUBACK or UNSUBACK.
 func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 	s.mu.Lock()
-	u, known := s.asks[a.ID]
+	r, known := s.asks[a.ID]
+	u := r.sub
 	if !known || (u == nil) != (typ == packets.UNSUBACK) || len(a.Codes) != 1 {
 		s.mu.Unlock()
 		return &packet.ProtocolError{Code: packet.CodeProtocolError, Type: typ, Reason: "it matches no request"}
@@ -325,6 +338,9 @@ func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 	}
 	s.ask()
 	s.mu.Unlock()
+	if r.unsubscribed != nil {
+		r.unsubscribed()
+	}
 	return nil
 }
 

@@ -78,9 +78,9 @@ func TestSubackOfACanceledSubscribeDoesNotGrantTheNext(t *testing.T) {
 		first := d.begin(a)
 		d.reply(65280, 1)
 		<-first
-		d.unsubscribe(a)
+		d.unsubscribe(a, nil)
 		second := d.begin(a)
-		d.unsubscribe(a)
+		d.unsubscribe(a, nil)
 		<-second
 		third, beside := d.begin(a), d.begin(a)
 		expect(t, w.sent(t), "65280: "+askJobs, "65281: unsubscribe jobs", "65282: "+askJobs, "65283: unsubscribe jobs", "65284: "+askJobs)
@@ -111,11 +111,11 @@ func TestUnsubscribe(t *testing.T) {
 		if f := d.subscribe(ctx, a); f == nil || f.Code != core.FaultTimeout || !f.Transient {
 			t.Errorf("without a connection: %v", f)
 		}
-		d.unsubscribe(a) // before the SUBSCRIBE is sent
+		d.unsubscribe(a, nil) // before the SUBSCRIBE is sent
 		d.up(w, false, fullFeatured)
 		expect(t, w.sent(t))
 		got := d.begin(a)
-		d.unsubscribe(a) // after the SUBSCRIBE is sent, but before its SUBACK
+		d.unsubscribe(a, nil) // after the SUBSCRIBE is sent, but before its SUBACK
 		if f := <-got; f == nil {
 			t.Error("subscribe succeeded after unsubscribe")
 		}
@@ -130,8 +130,8 @@ func TestUnsubscribe(t *testing.T) {
 		if f := <-got; f != nil {
 			t.Error(f)
 		}
-		d.unsubscribe(a)
-		d.unsubscribe(a)
+		d.unsubscribe(a, nil)
+		d.unsubscribe(a, nil)
 		expect(t, w.sent(t), "65283: unsubscribe jobs")
 		d.down()
 		d.up(w, false, fullFeatured)

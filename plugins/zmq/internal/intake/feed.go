@@ -4,6 +4,9 @@ package intake
 
 import (
 	"encoding/hex"
+	"errors"
+	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -68,8 +71,8 @@ func (f *feed) useBudget(stop <-chan struct{}) {
 	})
 }
 
-// serve reads until the connection fails or the intake stops. In the latter case it
-// returns nil.
+// serve reads until the connection fails, the intake stops or the peer has been drained. It
+// returns nil in the last two cases.
 func (f *feed) serve() error {
 	if s := &f.in.opts.Source; s.Subscribe {
 		if !f.peer.Out.PushCommand(zmtp.AppendSubscribe(nil, s.Prefix, true)) {
@@ -77,8 +80,12 @@ func (f *feed) serve() error {
 		}
 	}
 	for {
+		if monitor.Closed(f.in.draining) && !f.awaitsMore() {
+			return nil
+		}
 		if err := f.fill(); err != nil {
-			if monitor.Closed(f.in.stopping) {
+			drained := monitor.Closed(f.in.draining) && (errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded))
+			if drained || monitor.Closed(f.in.stopping) {
 				return nil
 			}
 			return err

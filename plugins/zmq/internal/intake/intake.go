@@ -15,6 +15,7 @@ package intake
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -65,8 +66,10 @@ type Intake struct {
 	ready          readyList
 	loopback       loopback
 	loopbackStreak int // the number of loopback messages delivered in a row ahead of the peers' messages
+	patience       time.Duration // how long a peer may stay silent after Drain; 0 before Drain
 	stopped        bool
 	undelivered    Undelivered
+	draining       chan struct{} // closed by Drain
 	stopping       chan struct{}
 	wake           chan struct{} // wakes Receive
 
@@ -85,7 +88,7 @@ const (
 func New(o Options) *Intake {
 	in := &Intake{
 		opts: o, feeds: make(map[*feed]struct{}), budget: zmtp.NewBudget(zmtp.DefaultBudget),
-		stopping: make(chan struct{}), wake: make(chan struct{}, 1),
+		draining: make(chan struct{}), stopping: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	in.loopback.feed = &feed{in: in, isLoopback: true}
 	in.batch.in = in
@@ -123,12 +126,13 @@ func (in *Intake) Serve(p *peering.Peer, identity []byte) error {
 	f := newFeed(in, p, identity)
 	defer f.reader.Close()
 	if in.addFeed(f) {
-		defer in.removeFeed(f)
-		if err := f.serve(); err != nil {
+		err := f.serve()
+		in.removeFeed(f)
+		if err != nil {
 			return err
 		}
 	}
-	return f.drain()
+	return f.discardRest()
 }
 
 // addFeed registers f. It reports false after Stop.
@@ -139,6 +143,9 @@ func (in *Intake) addFeed(f *feed) bool {
 		return false
 	}
 	in.feeds[f] = struct{}{}
+	if in.patience > 0 {
+		f.askToStop()
+	}
 	in.peerCount.Add(1)
 	return true
 }

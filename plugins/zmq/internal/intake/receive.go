@@ -10,8 +10,8 @@ import (
 )
 
 // Receive waits for messages and returns a batch that fits in room. Loopback copies
-// come first, apart from a small share for other messages. Peers take turns. After Stop
-// it returns io.EOF. The next call reuses the slice of deliveries.
+// come first, apart from a small share for other messages. Peers take turns. After Stop or at the end
+// of Drain, it returns io.EOF. The next call reuses the slice of deliveries.
 func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	for {
 		select {
@@ -22,15 +22,16 @@ func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.B
 		if ctx.Err() != nil {
 			return pluginapi.Batch{}, context.Cause(ctx)
 		}
-		var ready chan struct{}
 		if room.Messages > 0 && room.Bytes > 0 {
 			if b, ok := in.nextBatch(room); ok {
 				return b, nil
 			}
-			ready = in.wake
+		}
+		if in.drained() {
+			return pluginapi.Batch{}, io.EOF
 		}
 		select {
-		case <-ready:
+		case <-in.wake:
 		case <-ctx.Done():
 		case <-in.stopping:
 		}

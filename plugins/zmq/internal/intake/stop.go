@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -36,9 +37,55 @@ func (in *Intake) addUndelivered(messages int, bytes int64) {
 	in.undelivered.Bytes += bytes
 }
 
+// Drain asks the peers to stop sending. Receive continues, and returns io.EOF once each peer has
+// disconnected or has sent nothing for the given time, which must be positive. Drain does not block.
+func (in *Intake) Drain(patience time.Duration) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.stopped || in.patience > 0 {
+		return
+	}
+	in.patience = patience
+	close(in.draining)
+	for f := range in.feeds {
+		f.askToStop()
+	}
+	monitor.Signal(in.wake)
+}
+
+// askToStop half-closes the connection, which is ZMTP's only way to ask a sender to stop. A requester's
+// connection must stay open for replies, so it is only read no further. in.mu must be held.
+func (f *feed) askToStop() {
+	deadline := time.Now()
+	if !f.in.opts.Source.ReplyTo {
+		f.peer.Out.CloseWrite()
+		deadline = deadline.Add(f.in.patience)
+	}
+	_ = f.peer.Conn.NetConn().SetReadDeadline(deadline) // fails only if the connection is closed, which also ends the read
+}
+
+// awaitsMore reports whether a draining feed should read again, and limits the wait for that read.
+func (f *feed) awaitsMore() bool {
+	f.in.mu.Lock()
+	defer f.in.mu.Unlock()
+	if f.in.stopped || f.in.opts.Source.ReplyTo {
+		return false
+	}
+	return f.peer.Conn.NetConn().SetReadDeadline(time.Now().Add(f.in.patience)) == nil
+}
+
+// drained reports whether Drain was called, and nothing is left to deliver.
+func (in *Intake) drained() bool {
+	if !monitor.Closed(in.draining) {
+		return false
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return len(in.feeds)+in.loopback.copies.len()+in.loopback.published.len() == 0
+}
+
 // Stop ends delivery: Receive returns io.EOF, and later messages are only counted. It
-// half-closes each connection, which is ZMTP's only way to ask a sender to stop. With
-// Source.ReplyTo the connections stay open for replies. Stop does not block, and later
+// half-closes each connection, unless Source.ReplyTo is set. Stop does not block, and later
 // calls do nothing.
 func (in *Intake) Stop() {
 	in.mu.Lock()
@@ -65,18 +112,19 @@ func (in *Intake) removeFeed(f *feed) {
 	defer in.mu.Unlock()
 	delete(in.feeds, f)
 	in.peerCount.Add(-1)
+	monitor.Signal(in.wake)
 }
 
-// drain keeps reading after Stop and counts the messages until the connection ends. A
+// discardRest keeps reading after delivery has ended, and counts the messages until the connection ends. A
 // sender that sees our half-close disconnects, but its kernel still sends the buffered
 // data. Closing at once would lose that data without counting it.
-func (f *feed) drain() error {
+func (f *feed) discardRest() error {
 	if !f.in.opts.Source.ReplyTo {
 		f.peer.Out.CloseWrite()
 	}
 	f.useBudget(nil)
 	if err := f.clearDeadline(); err != nil {
-		return f.finishDrain(err)
+		return f.finishDiscard(err)
 	}
 	for {
 		n, bytes, err := f.discardBuffered()
@@ -86,12 +134,12 @@ func (f *feed) drain() error {
 		}
 		if err := f.fill(); err != nil {
 			f.in.addUndelivered(0, int64(f.reader.Buffered())) // an incomplete message counts only as bytes
-			return f.finishDrain(err)
+			return f.finishDiscard(err)
 		}
 	}
 }
 
-// clearDeadline removes the read deadline that Stop set. The lock ensures that Stop has
+// clearDeadline removes the read deadline that Drain or Stop set. The lock ensures that they have
 // finished setting it.
 func (f *feed) clearDeadline() error {
 	f.in.mu.Lock()
@@ -99,9 +147,9 @@ func (f *feed) clearDeadline() error {
 	return f.peer.Conn.NetConn().SetReadDeadline(time.Time{})
 }
 
-// finishDrain counts the peer in Undelivered.CutOff if our shutdown closed its
+// finishDiscard counts the peer in Undelivered.CutOff if our shutdown closed its
 // connection. It returns the result for Serve.
-func (f *feed) finishDrain(err error) error {
+func (f *feed) finishDiscard(err error) error {
 	if errors.Is(f.peer.Cause(), peering.ErrClosed) {
 		f.in.mu.Lock()
 		f.in.undelivered.CutOff++
