@@ -50,7 +50,7 @@ type mqttCase struct {
 }
 
 func (c mqttCase) settings() map[string]any {
-	return map[string]any{"url": c.url, "client_id": rand.Text()}
+	return map[string]any{"url": c.url, "client_id": rand.Text(), "clean_start": true}
 }
 
 func (c mqttCase) service(s *sample) *service { return s.service(s.plugin("mqtt"), c.settings()) }

@@ -20,7 +20,9 @@ func quiet() host.Option { return host.WithLogger(slog.New(slog.DiscardHandler))
 func Example() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())
-	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{"url": "mqtt://localhost:1883", "client_id": "shipping"})
+	in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, map[string]any{
+		"url": "mqtt://localhost:1883", "client_id": "shipping", "session_expiry": "24h",
+	})
 
 	type order struct {
 		ID int `json:"id"`

@@ -114,6 +114,7 @@ func TestContractViolationsNameTheField(t *testing.T) {
 		}, "registrations[0].profiles[0].address"},
 		{"publishing", func(t *queueTransport) { t.spec.Publishing.MaxDelay = -1 }, "publishing.max_delay"},
 		{"origin", func(t *queueTransport) { t.spec.OriginFormat = "{uint:64}" }, "origin_format"},
+		{"tools' settings", func(t *queueTransport) { t.spec.Tools = &Tools{Settings: "[]"} }, "tools.settings"},
 		{"watched names", func(t *queueTransport) { t.spec.Tools = &Tools{Watches: []Watch{{Names: "("}}} }, "tools.watches[0].names"},
 		{"watch options", func(t *queueTransport) { t.spec.Tools = &Tools{Watches: []Watch{{Options: "[]"}}} }, "tools.watches[0].options"},
 		{"no endpoint", func(t *queueTransport) { t.configure = func(Settings) (Endpoint, error) { return nil, nil } }, "endpoint"},

@@ -16,6 +16,9 @@ import (
 type Tools struct {
 	// Identity lists the settings that only the service may use, such as a client ID. Tools omit them.
 	Identity []string
+	// Settings is a JSON object with settings that tools use in place of the service's, such as
+	// {"clean_start": true}.
+	Settings string
 	// Timeout names the [core.Duration] setting that gets a tool's connect timeout.
 	Timeout string
 
@@ -54,6 +57,9 @@ func (t *Tools) check(subject string) *core.Fault {
 	if t == nil {
 		return nil
 	}
+	if t.Settings != "" && json.Unmarshal([]byte(t.Settings), new(map[string]any)) != nil {
+		return contractFault(subject, "tools.settings", "is not a JSON object", `write one such as {"clean_start": true}`)
+	}
 	for i, w := range t.Watches {
 		path := fmt.Sprintf("tools.watches[%d]", i)
 		if _, err := regexp.Compile(w.Names); err != nil {
@@ -71,7 +77,7 @@ func (t *Tools) toProto() *transportpb.Tools {
 		return nil
 	}
 	m := &transportpb.Tools{
-		Identity: t.Identity, Timeout: t.Timeout, WatchFix: t.WatchFix, Groups: t.Groups,
+		Identity: t.Identity, Settings: t.Settings, Timeout: t.Timeout, WatchFix: t.WatchFix, Groups: t.Groups,
 		ImplicitTopics: t.ImplicitTopics, LocalFile: t.LocalFile, Sockets: t.Sockets,
 	}
 	for _, w := range t.Watches {

@@ -83,7 +83,7 @@ func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 	edit := func(old, text string) string { return strings.Replace(fileService, old, text, 1) }
 	address := "127.0.0.1:" + strconv.Itoa(freeport.Hold(t)) // never dialed, because startup fails earlier
 	broker := func(settings string) string {
-		return "endpoints: {in: {transport: mqtt, settings: {url: 'mqtts://" + address + "', username: u, " + settings + "}}}\n" +
+		return "endpoints: {in: {transport: mqtt, settings: {url: 'mqtts://" + address + "', client_id: a, session_expiry: 1h, username: u, " + settings + "}}}\n" +
 			"subscriptions: [{from: in, name: orders, exec: [cat], lossy: true}]"
 	}
 	post := func(field string) string { return edit("exec: [cat]", "http: {url: 'https://"+address+"', "+field+"}") }
@@ -169,7 +169,7 @@ func TestImageStaysHealthyDuringABrokerOutage(t *testing.T) {
 	}
 	stop := sync.OnceValue(broker.Close)
 	defer stop()
-	url, _, _ := startAdmin(t, unitCommand(t, "endpoints: {in: {transport: mqtt, settings: {url: 'mqtt://"+listener.Address()+"'}}}\n"+
+	url, _, _ := startAdmin(t, unitCommand(t, "endpoints: {in: {transport: mqtt, settings: {url: 'mqtt://"+listener.Address()+"', clean_start: true}}}\n"+
 		"subscriptions: [{from: in, name: orders, exec: [cat], lossy: true}]"))
 	stop()
 	awaitResponse(t, url+"readyz", "", `"ready":false`)

@@ -49,7 +49,7 @@ func TestStrictDoctorPassesOnceEachRiskIsAccepted(t *testing.T) {
 journal: {path: absent/j.db}
 service_defaults: true
 endpoints:
-  m: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1", client_id: a, session_expiry: 1h, clean_start: false}}
+  m: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1", client_id: a, session_expiry: 1h}}
   fan: {transport: zmq, settings: {pattern: fan-out, bind: "tcp://127.0.0.1:1"}}
 subscriptions:
   - {from: m, name: "a,b/#", options: {filter: true}, forward: {to: fan, name: news}}

@@ -89,6 +89,25 @@ func TestKeyWithoutKeepOrderIsRefusedWithLinesThatFixIt(t *testing.T) {
 	wantRefusal(t, file, "a key could end on an old value", "keep_order", "keep_order")
 }
 
+func TestMQTTFileWithoutASessionIsRefusedWithLinesThatFixIt(t *testing.T) {
+	t.Parallel()
+	file := "journal: {path: " + t.TempDir() + `/journal.db}
+subscriptions: [{from: in, name: orders, exec: [cat]}]
+endpoints:
+ in:
+  transport: mqtt
+  settings:
+    url: mqtt://127.0.0.1:1
+`
+	r := run(t, service(t, file), "")
+	lines := offeredLine.FindAllString(r.err, -1)
+	if r.status != 3 || len(lines) != 3 {
+		t.Fatalf("got status %d, want 3 and three lines:\n%s", r.status, r.err)
+	}
+	expect(t, 0, "", "doctor", "--strict", "--offline", service(t, file+lines[0]+"\n"+lines[1]))
+	expect(t, 0, "settings.clean_start: each start discards the session", "doctor", "--offline", service(t, file+lines[2]))
+}
+
 func TestShellFilterStopsAtTheLineThatItGivesUp(t *testing.T) {
 	t.Parallel()
 	const file = `

@@ -172,7 +172,7 @@ subscriptions:
 // The CLI rewrites the host's warnings by matching their text, so this test gets them from a real host.
 func TestStartupWarningsUseServiceFileNames(t *testing.T) {
 	file := service(t, `endpoints:
-  in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, clean_start: false, session_expiry: 1h}}
+  in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, session_expiry: 1h}}
 subscriptions:
   - {from: in, name: orders, exec: {command: [cat]}, max_attempts: 3, backoff: {delays: [1h]}, lossy: true}
 `)

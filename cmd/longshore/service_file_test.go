@@ -69,7 +69,7 @@ secrets: {mqtt: "${env:SECRET_FILE}"}
 endpoints:
   broker:
     transport: mqtt
-    settings: {url: "mqtt://${env:ADDRESS}", client_id: a, username: "${USER}", password: "${secret:mqtt}"}
+    settings: {url: "mqtt://${env:ADDRESS}", client_id: a, session_expiry: 1h, username: "${USER}", password: "${secret:mqtt}"}
 subscriptions:
   - from: broker
     name: requests/+

@@ -104,7 +104,7 @@ func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
 	defer l.Close() // closing the listener is enough, because every client disconnects on exit
 	file := service(t, `
 endpoints:
-  m: {transport: mqtt, settings: {url: "mqtt://`+l.Addr().String()+`", client_id: svc, clean_start: false, session_expiry: 1h}}
+  m: {transport: mqtt, settings: {url: "mqtt://`+l.Addr().String()+`", client_id: svc, session_expiry: 1h}}
 subscriptions:
   - {from: m, name: a/in, options: {group: g}, forward: {to: m, name: a/out}, max_attempts: 1, lossy: true}
 `)
@@ -118,6 +118,11 @@ subscriptions:
 	}
 	if session.Closed() {
 		t.Error("the service was disconnected")
+	}
+	for id, c := range broker.Clients.GetAll() {
+		if id != "svc" && c.Properties.Props.SessionExpiryInterval > 0 {
+			t.Errorf("a tool left the session %s behind", id)
+		}
 	}
 }
 

@@ -32,8 +32,8 @@ type transportSetup struct {
 }
 
 const (
-	mqttClean      = `{"url": "mqtt://127.0.0.1", "client_id": "a"}`
-	mqttPersistent = `{"url": "mqtt://127.0.0.1", "client_id": "a", "clean_start": false, "session_expiry": "1h"}`
+	mqttClean      = `{"url": "mqtt://127.0.0.1", "clean_start": true}`
+	mqttPersistent = `{"url": "mqtt://127.0.0.1", "client_id": "a", "session_expiry": "1h"}`
 	sqsLocal       = `{"endpoint": "http://127.0.0.1:1", "region": "us-east-1", "access_key_id": "a", "secret_access_key": "unused"}`
 	pulsarLocal    = `{"url": "pulsar://127.0.0.1", "default_subscription": "a"}`
 )
@@ -54,7 +54,7 @@ var transportSetups = map[string][]transportSetup{
 	"mqtt": {
 		{label: "QoS 1 and 2, persistent session", settings: mqttPersistent},
 		{label: "QoS 1 and 2, clean session", settings: mqttClean},
-		{label: "QoS 0", settings: mqttClean, options: `{"qos": 0}`},
+		{label: "QoS 0", settings: `{"url": "mqtt://127.0.0.1"}`, options: `{"qos": 0}`},
 	},
 	"kafka":    {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
 	"nats":     {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},

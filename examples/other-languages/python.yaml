@@ -1,7 +1,7 @@
 # python.yaml
 journal: {postgres: "${env:DATABASE_URL}", service: words}
 endpoints:
-  broker: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883"}}
+  broker: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: words-1, session_expiry: 24h}}
 subscriptions:
   - from: broker
     name: words

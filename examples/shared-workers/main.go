@@ -121,7 +121,7 @@ func show(reports map[int]Report) {
 // producer registers the job publisher and the report handler.
 func producer(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Job] {
 	broker := h.Endpoint("broker", host.Plugin{Name: "mqtt"}, mqtt.Settings{
-		URL: url, ClientID: "shared-workers-producer",
+		URL: url, ClientID: "shared-workers-producer", SessionExpiry: core.Duration(time.Minute),
 	})
 	host.Handle(broker.Subscription("jobs/done"), func(ctx context.Context, m *host.Message[Report]) error {
 		select {
@@ -159,7 +159,6 @@ func work(h *host.Host, url mqtt.URL, name string, die func()) {
 		URL: url, ClientID: "shared-workers-" + name,
 		// With a persistent session, the broker keeps unacked jobs for a minute and redelivers
 		// them to the same client id.
-		CleanStart:    new(false),
 		SessionExpiry: core.Duration(time.Minute),
 	})
 	jobs := broker.Subscription("jobs", host.Options(mqtt.SubscribeOptions{Group: "workers"}))

@@ -27,7 +27,7 @@ func TestBundledTransportsAcceptTheDefaults(t *testing.T) {
 		"pulsar exclusive":   {pulsar, object{"subscription": "g", "type": "exclusive"}, "local"},
 		"pulsar ack timeout": {pulsar, object{"subscription": "g", "type": "shared", "ack_timeout": "30s"}, "local"},
 		"pulsar shared":      {pulsar, object{"subscription": "g", "type": "shared"}, "native"},
-		"mqtt":               {object{"url": "mqtt://127.0.0.1:1", "client_id": "c"}, object{}, "local"},
+		"mqtt":               {object{"url": "mqtt://127.0.0.1:1", "client_id": "c", "session_expiry": "1h"}, object{}, "local"},
 		"zmq":                {object{"pattern": "queue", "connect": []string{"tcp://127.0.0.1:1"}}, object{}, "local"},
 		"kafka":              {object{"brokers": "127.0.0.1:1"}, object{"group": "g"}, "local"},
 		"rabbitmq":           {object{"url": "amqp://127.0.0.1:1"}, object{}, "local"},

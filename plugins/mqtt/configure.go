@@ -35,7 +35,7 @@ func (e *endpoint) check() []core.Diagnostic {
 	if slices.ContainsFunc(e.alpn(), func(name string) bool { return len(name) > math.MaxUint8 }) {
 		problems.add("tls_alpn", "has a name longer than 255 bytes", "list protocol names, separated by commas")
 	}
-	if s.ClientID == "" {
+	if s.ClientID == "" && s.CleanStart != nil && !*s.CleanStart {
 		problems.add("client_id", "is missing, and clean_start is false", "choose a stable id, so that the broker can resume the session")
 	}
 	problems.text("client_id", s.ClientID)

@@ -27,7 +27,7 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	t.Helper()
 	collect := external.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
-	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
+	set := settingsFor(cut.URL(), plugintest.CaseWord)
 	smallPackets(&set) // testing the default packet limit is slow, and "make cards" already does it
 	change(&set)
 	responder := "echo/" + rand.Text()

@@ -193,19 +193,18 @@ func TestProfileReportsWhetherSessionPersists(t *testing.T) {
 	for _, tt := range []struct {
 		set    settings.Settings
 		want   core.Unsettled
-		text   string
 		logged int
 	}{
-		{settingsFor(b.URL(), b.Name("shop")), core.UnsettledLost, "the session is not persistent: ", 1},
-		{reconnects, core.UnsettledLost, "the session is not persistent across restarts: ", 1},
-		{persistent(settingsFor(b.URL(), b.Name("shop"))), core.UnsettledOnResume, "the session is not persistent", 0},
-		{persistent(settingsFor("mqtt://"+short.address, b.Name("shop"))), core.UnsettledLost, "shorter session expiry", 1},
+		{settingsFor(b.URL(), b.Name("shop")), core.UnsettledLost, 0},
+		{reconnects, core.UnsettledLost, 0},
+		{persistent(settingsFor(b.URL(), b.Name("shop"))), core.UnsettledOnResume, 0},
+		{persistent(settingsFor("mqtt://"+short.address, b.Name("shop"))), core.UnsettledLost, 1},
 	} {
 		d := opened(t, tt.set, u)
 		if got := d.subscribe(u.Registrations[0]).Profiles()[0].Unsettled; got != tt.want {
 			t.Errorf("unsettled %v, want %v", got, tt.want)
 		}
-		if n := len(d.log.Lines(tt.text, "fix=")); n != tt.logged {
+		if n := len(d.log.Lines("shorter session expiry", "fix=")); n != tt.logged {
 			t.Errorf("logged %d times\n%s", n, d.log)
 		}
 		d.close()

@@ -5,7 +5,6 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -39,20 +38,7 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	}
 	c.main = c.connections[""]
 	c.requests = newRequests(c)
-	e.logSessionAdvice()
 	return c, nil
-}
-
-// logSessionAdvice logs a hint if QoS 1 or 2 subscriptions run without a persistent session.
-func (e *endpoint) logSessionAdvice() {
-	if e.persistent() || !slices.ContainsFunc(e.readers, func(r reader) bool { return *r.options.QoS > 0 }) {
-		return
-	}
-	text, fix := "the session is not persistent: unacked messages are lost when the connection ends", "set session_expiry, and clean_start: false to survive restarts too"
-	if e.settings.SessionExpiry > 0 {
-		text, fix = "the session is not persistent across restarts: unacked messages are lost when the service or plugin exits", "set clean_start: false"
-	}
-	e.log.Info(text, "clean_start", *e.settings.CleanStart, "session_expiry", e.settings.SessionExpiry.String(), "fix", fix)
 }
 
 // openAll opens all connections concurrently. If one fails, it closes the others.
@@ -151,7 +137,7 @@ func (e *endpoint) birth(name string) *outbox.Post {
 func (e *endpoint) connectPacket(name string) paho.Connect {
 	s := &e.settings
 	c := paho.Connect{
-		ClientID: e.clientID(name), CleanStart: *s.CleanStart, KeepAlive: uint16(time.Duration(*s.KeepAlive) / time.Second),
+		ClientID: e.clientID(name), CleanStart: e.cleanStart(), KeepAlive: uint16(time.Duration(*s.KeepAlive) / time.Second),
 		Username: e.user.Username, Password: []byte(e.user.Password.Reveal()),
 		Properties: &paho.ConnectProperties{
 			SessionExpiryInterval: seconds(s.SessionExpiry),

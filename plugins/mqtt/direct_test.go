@@ -30,7 +30,7 @@ type direct struct {
 
 // settingsFor returns settings with the given URL and client id.
 func settingsFor(url, client string) settings.Settings {
-	return settings.Settings{URL: settings.URL(url), ClientID: client}
+	return settings.Settings{URL: settings.URL(url), ClientID: client, CleanStart: new(true)}
 }
 
 // topics returns a Usage that subscribes to each name with default options.

@@ -3,7 +3,8 @@
 // Package mqtt is the MQTT 5 transport, built on github.com/eclipse/paho.golang.
 //
 // Acking a QoS 1 or 2 delivery sends PUBACK or PUBREC. MQTT has no nack: an unacked
-// message is redelivered only when its session resumes.
+// message is redelivered only when its session resumes. An endpoint that subscribes at QoS 1 or 2
+// must therefore set client_id and session_expiry, or accept the loss with clean_start.
 //
 // # Design
 //
@@ -93,10 +94,8 @@
 //
 // # Caveats
 //
-// The default session is not persistent, so unacked messages are lost with the
-// connection. An unacked message holds a receive_maximum slot, and can stall HiveMQ
-// entirely. QoS 2 state is in memory, so a crash can cause duplicates. QoS 0 messages
-// are dropped when their queue is full.
+// An unacked message holds a receive_maximum slot, and can stall HiveMQ entirely. QoS 2 state
+// is in memory, so a crash can cause duplicates. QoS 0 messages are dropped when their queue is full.
 //
 // Mosquitto 2.0.11 sends a whole backlog at once, ignoring receive_maximum. The plugin buffers
 // about 1 GiB of it under TMPDIR, and reconnects if that is not enough. Nothing is lost, but a

@@ -3,6 +3,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"crypto/rand"
 	"log/slog"
 	"strings"
@@ -17,32 +18,46 @@ import (
 type endpoint struct {
 	name      string
 	settings  settings.Settings
+	id        string // the main connection's client id; random if the settings have none
 	addresses []client.Address
 	user      client.Credentials
 	log       *slog.Logger
 	lost      *pluginapi.LossCounter
 	readers   []reader // the valid subscriptions of the last Inspect
+
+	needsSession bool // one of the readers has QoS 1 or 2
 }
 
 func newEndpoint(name string, set settings.Settings, log *slog.Logger) *endpoint {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	if set.ClientID == "" && *set.CleanStart {
-		set.ClientID = "longshore" + rand.Text()[:14] // every broker must accept 23 letters and digits
-	}
-	return &endpoint{name: name, settings: set, log: log}
+	id := cmp.Or(set.ClientID, "longshore"+rand.Text()[:14]) // every broker must accept 23 letters and digits
+	return &endpoint{name: name, settings: set, id: id, log: log}
 }
 
+// cleanStart reports whether a startup discards the broker's session.
+func (e *endpoint) cleanStart() bool {
+	if chosen := e.settings.CleanStart; chosen != nil {
+		return *chosen
+	}
+	return !e.needsSession
+}
+
+// acceptsLoss reports whether the user has set clean_start to true.
+func (e *endpoint) acceptsLoss() bool { return e.settings.CleanStart != nil && *e.settings.CleanStart }
+
 // persistent reports whether the settings ask for a session that survives restarts.
-func (e *endpoint) persistent() bool { return !*e.settings.CleanStart && e.settings.SessionExpiry > 0 }
+func (e *endpoint) persistent() bool {
+	return !e.cleanStart() && e.settings.ClientID != "" && e.settings.SessionExpiry > 0
+}
 
 // clientID returns the id of a named connection, or of the main one for "".
 func (e *endpoint) clientID(connection string) string {
 	if connection == "" {
-		return e.settings.ClientID
+		return e.id
 	}
-	return e.settings.ClientID + "-" + connection
+	return e.id + "-" + connection
 }
 
 // ackMode returns the endpoint's ack mode. Ordered acks are cumulative, because they cannot skip a message.

@@ -14,14 +14,22 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
+// The lines that fix a missing session. The plugin cannot tell a service file from a Go program, so each has both forms.
+const (
+	clientIDLine      = `    client_id: my-service-1 # choose one that no other client uses; in Go, ClientID: "my-service-1"`
+	sessionExpiryLine = `    session_expiry: 24h # the longest outage to survive; in Go, SessionExpiry: core.Duration(24 * time.Hour)`
+	cleanStartLine    = `    clean_start: true # in Go, CleanStart: new(true)`
+)
+
 // Inspect validates subscriptions and destinations and reports their capabilities.
 // It remembers the subscriptions, which determine the connections that Connect opens.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
-	e.readers = e.readers[:0:0]
+	e.readers, e.needsSession = e.readers[:0:0], false
 	var in pluginapi.Inspection
 	for i := range u.Registrations {
 		in.Registrations = append(in.Registrations, e.inspectRegistration(&u.Registrations[i]))
 	}
+	in.Findings = e.checkSession()
 	e.share(in.Registrations)
 	for i := range u.Destinations {
 		in.Destinations = append(in.Destinations, e.inspectTarget(&u.Destinations[i]))
@@ -41,11 +49,39 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	names := []string{"QoS 1 and 2", "QoS 0"}
 	if *r.options.QoS == 0 {
 		names = names[1:]
+	} else {
+		e.needsSession = true
 	}
 	return pluginapi.RegistrationReport{
 		Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), ProfileNames: names,
 		Findings: e.risks(&r), Queues: e.queueIDs(&r), Group: r.options.Group,
 	}
+}
+
+// checkSession refuses QoS 1 and 2 subscriptions without a persistent session, unless the user accepts the
+// loss. There is no safe default for the client id: one that changes abandons its session, and one that
+// replicas share makes them evict each other.
+func (e *endpoint) checkSession() []pluginapi.Finding {
+	if !e.needsSession || e.persistent() || e.acceptsLoss() {
+		return nil
+	}
+	f := pluginapi.Finding{
+		Option:  "settings.client_id",
+		Message: "QoS 1 and 2 subscriptions need a persistent session, or each restart " + sessionLoss,
+		Fix:     "add to the endpoint's settings:\n",
+	}
+	if slices.ContainsFunc(e.readers, func(r reader) bool { return r.options.Group != "" }) {
+		f.Message += ". Each replica of a group needs its own client_id, and must return with the same one after a restart"
+	}
+	if e.settings.ClientID == "" {
+		f.Fix += clientIDLine + "\n"
+	}
+	if e.settings.SessionExpiry == 0 {
+		f.Option = "settings.session_expiry"
+		f.Fix += sessionExpiryLine + "\n"
+	}
+	f.Fix += "  or accept the loss:\n" + cleanStartLine
+	return []pluginapi.Finding{f}
 }
 
 // queueIDs identifies r's shared subscription, if it has a group.

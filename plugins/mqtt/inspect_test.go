@@ -18,7 +18,7 @@ import (
 
 // offlineSettings returns settings for an endpoint that is never connected.
 func offlineSettings() settings.Settings {
-	return settings.Settings{URL: "mqtt://127.0.0.1:1", ClientID: "shop"}
+	return settings.Settings{URL: "mqtt://127.0.0.1:1", ClientID: "shop", CleanStart: new(true)}
 }
 
 // configure configures an endpoint without a log.
@@ -46,8 +46,6 @@ func TestInspectProfiles(t *testing.T) {
 	resumable := persistent(offlineSettings())
 	resumed := offlineSettings()
 	resumed.SessionExpiry = core.Duration(3600e9)
-	reused := offlineSettings()
-	reused.CleanStart = new(false)
 	lost := core.Capabilities{Ack: core.AckSingle, Address: "jobs", Order: core.OrderTotal}
 	returning := lost
 	returning.Unsettled = core.UnsettledOnResume
@@ -59,11 +57,10 @@ func TestInspectProfiles(t *testing.T) {
 		o    settings.SubscribeOptions
 		want []core.Capabilities
 	}{
-		{"by default", offlineSettings(), "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
+		{"a clean start", offlineSettings(), "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
 		{"persistent", resumable, "jobs", settings.SubscribeOptions{}, []core.Capabilities{returning, without}},
 		{"persistent, QoS 2", resumable, "jobs", settings.SubscribeOptions{QoS: new(2)}, []core.Capabilities{returning, without}},
-		{"an expiry alone", resumed, "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
-		{"clean_start alone", reused, "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
+		{"a clean start with an expiry", resumed, "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
 		{"QoS 0", resumable, "jobs", settings.SubscribeOptions{QoS: new(0)}, []core.Capabilities{without}},
 		{"shared", resumable, "jobs", settings.SubscribeOptions{Group: "workers"}, []core.Capabilities{returning, without}},
 		{"a filter", resumable, "jobs/+", settings.SubscribeOptions{Filter: true}, []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume}, {}}},

@@ -92,7 +92,7 @@ func TestOverlapWithoutSubscriptionIdentifiersNeedsOwnConnection(t *testing.T) {
 	far := embed(t, true)
 	service := func(connection string) *servicetest.Service {
 		s := servicetest.New(t)
-		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settings.Settings{URL: settings.URL("mqtt://" + far.address), ClientID: clientID})
+		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor("mqtt://"+far.address, clientID))
 		s.Handle(in.Subscription("a/b"), servicetest.Always(nil))
 		s.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true, Connection: connection})), servicetest.Always(nil),
 			host.RetryTo(in.To("r")))

@@ -67,7 +67,7 @@ func (r *requests) open(ctx context.Context) *core.Fault {
 		return f
 	}
 	c := r.conn
-	name := replyTopic(c.main.ResponseInformation(), c.endpoint.settings.ClientID)
+	name := replyTopic(c.main.ResponseInformation(), c.endpoint.id)
 	if c.reads(name) {
 		return fault.Permanent(core.FaultConflict, "the reply topic %s already has a subscription; remove it, or set its connection option", shown(name))
 	}

@@ -54,6 +54,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		CloudEventsPrefix: new(""),
 		Tools: &pluginapi.Tools{
 			Identity:       []string{"client_id", "clean_start", "session_expiry", "will", "birth"},
+			Settings:       `{"clean_start": true}`,
 			Timeout:        "connect_timeout",
 			Watches:        []pluginapi.Watch{{Names: "[+#]", Options: `{"filter": true}`}, {}},
 			ImplicitTopics: true,

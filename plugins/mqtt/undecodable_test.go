@@ -19,7 +19,7 @@ func TestUnreadableUserProperty(t *testing.T) {
 	far := embed(t, false)
 	p := proxy.Start(t, far.address)
 	s := servicetest.New(t)
-	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settings.Settings{URL: settings.URL(p.URL()), ClientID: clientID})
+	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(p.URL(), clientID))
 	s.Handle(in.Subscription("t"), servicetest.Always(nil), host.OnUndecodable(host.AsDeadLetter), host.DeadLetterTo(in.To("q")))
 	reader := connectAs(t, "mqtt://"+far.address, "reader")
 	q := reader.subscribe(registration(t, "q", settings.SubscribeOptions{}))

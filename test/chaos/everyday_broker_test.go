@@ -109,7 +109,7 @@ func startMosquitto(t *testing.T) server {
 	b := mosquitto.Start(t, mosquitto.Config{Quiet: true, Persistent: true, DefaultLimits: true, Lines: []string{"max_queued_messages 100000"}})
 	return server{
 		settings: func() object {
-			return object{"url": b.URL(), "client_id": rand.Text(), "clean_start": false, "session_expiry": "1h"}
+			return object{"url": b.URL(), "client_id": rand.Text(), "session_expiry": "1h"}
 		},
 		create: func(_ *testing.T, topic string) source { return source{topic, object{}} },
 		stop:   b.Stop,

@@ -24,7 +24,7 @@ func TestGuaranteesHoldOnMQTT(t *testing.T) {
 		url := broker.URL()
 		return source{
 			Plugin:   plugin(t, "mqtt"),
-			Settings: object{"url": url, "client_id": "service", "clean_start": false, "session_expiry": "1h"},
+			Settings: object{"url": url, "client_id": "service", "session_expiry": "1h"},
 			Route:    core.RetryCopy,
 			sender:   object{"url": url, "client_id": "sender"},
 			// This is Mosquitto's default for max_queued_messages.

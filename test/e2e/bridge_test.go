@@ -24,9 +24,9 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 	sea, land, topic := mosquitto.Start(t, mosquitto.Config{}), pulsarShared.Broker(t), rand.Text()
 	graves := sea.Subscribe(1, []string{"graves"})
 	s := newService(t)
-	near := s.mqtt("near", mqtt.Settings{URL: mqtt.URL(sea.URL()), ClientID: "near"})
+	near := s.mqtt("near", mqtt.Settings{URL: mqtt.URL(sea.URL()), ClientID: "near", CleanStart: new(true)})
 	middle := s.Endpoint("middle", host.Plugin{Name: "pulsar", Path: pulsarPlugin(t)}, map[string]any{"url": land.URL(), "default_subscription": pulsarSub})
-	far := s.mqtt("far", mqtt.Settings{URL: mqtt.URL(sea.URL()), ClientID: "far"})
+	far := s.mqtt("far", mqtt.Settings{URL: mqtt.URL(sea.URL()), ClientID: "far", CleanStart: new(true)})
 	carry := func(from *host.Subscription, to *host.Publisher[core.Message], dead core.Destination) *tally {
 		return s.record(from, func(m *host.Message[[]byte]) error {
 			_, err := to.Publish(t.Context(), core.Message{Headers: m.Headers().Clone(), Payload: m.Value})

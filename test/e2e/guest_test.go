@@ -31,7 +31,7 @@ const streamFile = `
 endpoints:
   local:
     transport: mqtt
-    settings: {url: "mqtt://127.0.0.1:1883", client_id: gateway, clean_start: false, session_expiry: 7d}
+    settings: {url: "mqtt://127.0.0.1:1883", client_id: gateway, session_expiry: 7d}
   file:
     transport: file
     settings: {path: sensors.ss, fsync: each}

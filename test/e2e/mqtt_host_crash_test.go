@@ -23,7 +23,7 @@ func TestKilledHostFreesClientIDs(t *testing.T) {
 	mqttPlugin(t) // builds the plugin next to the command
 	file := serviceFile(t, fmt.Sprintf(`
 endpoints:
-  broker: {transport: mqtt, settings: {url: %q, client_id: %s, clean_start: false, session_expiry: 1h}}
+  broker: {transport: mqtt, settings: {url: %q, client_id: %s, session_expiry: 1h}}
 defaults: {lossy: true}
 subscriptions:
   - {from: broker, name: t, forward: {to: broker, name: out}}

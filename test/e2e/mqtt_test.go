@@ -24,10 +24,7 @@ func mqttPlugin(t *testing.T) string {
 
 // persistentSession returns settings with a persistent session.
 func persistentSession(url string) settings.Settings {
-	return settings.Settings{
-		URL: settings.URL(url), ClientID: mqttClient,
-		CleanStart: new(false), SessionExpiry: core.Duration(time.Hour),
-	}
+	return settings.Settings{URL: settings.URL(url), ClientID: mqttClient, SessionExpiry: core.Duration(time.Hour)}
 }
 
 // mqtt adds an MQTT endpoint to s.

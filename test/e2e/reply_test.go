@@ -58,7 +58,7 @@ func TestServiceFileAnswersMQTTClients(t *testing.T) {
 	t.Parallel()
 	mqttPlugin(t)
 	b := mosquitto.Start(t, mosquitto.Config{})
-	p := startResponder(t, fmt.Sprintf("{transport: mqtt, settings: {url: %q}}", b.URL()), new(atomic.Bool))
+	p := startResponder(t, fmt.Sprintf("{transport: mqtt, settings: {url: %q, client_id: responder, session_expiry: 1h}}", b.URL()), new(atomic.Bool))
 	client := b.Subscribe(1, []string{"answers/7"})
 	for _, name := range responders {
 		b.Publish(mosquitto.Message{Topic: name, Payload: []byte("ping"), QoS: 1, ResponseTopic: "answers/7", Correlation: name})

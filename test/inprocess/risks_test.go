@@ -36,7 +36,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		cluster   = values{"url": "pulsar://127.0.0.1:1", "default_subscription": "s"}
 		url       = func(scheme string) values { return values{"url": scheme + "://127.0.0.1:1"} }
 		session   = func(name string, value any) values {
-			v := values{"url": "mqtt://127.0.0.1:1", "client_id": "a", "clean_start": false, "session_expiry": "1h"}
+			v := values{"url": "mqtt://127.0.0.1:1", "client_id": "a", "session_expiry": "1h"}
 			v[name] = value
 			return v
 		}
@@ -71,7 +71,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		},
 		{mqtt.New(), "a", session("ordered_acks", true), nil, "", nil},
 		{mqtt.New(), "a", session("clean_start", true), nil, "", []string{"settings.clean_start"}},
-		{mqtt.New(), "a", session("session_expiry", "0s"), nil, "", []string{"settings.session_expiry"}},
+		{mqtt.New(), "a", url("mqtt"), values{"qos": 0}, "", []string{"qos"}},
 		{mqtt.New(), "a", session("session_expiry", "30s"), nil, "", []string{"settings.session_expiry"}},
 		{mqtt.New(), "a", session("max_packet_size", 4096), nil, "dead", []string{"settings.max_packet_size", "DeadLetterTo"}},
 		{mqtt.New(), "a", session("client_id", "b"), values{"qos": 0, "group": "g", "leave_group": true}, "", []string{"qos", "leave_group"}},
@@ -145,7 +145,11 @@ func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
 		t.Run(tt.transport.Describe().Name, func(t *testing.T) {
 			h := host.New(storage.Config{Path: "unused.db"}.Unopened(), host.WithLogger(slog.New(slog.DiscardHandler)))
 			for i, sub := range append(tt.competing[:], tt.independent...) {
-				e := h.Endpoint(fmt.Sprint("e", i), host.Plugin{InProcess: tt.transport}, values{tt.setting: sub.address})
+				settings := values{tt.setting: sub.address}
+				if tt.transport.Describe().Name == mqtt.Name {
+					settings["clean_start"] = true
+				}
+				e := h.Endpoint(fmt.Sprint("e", i), host.Plugin{InProcess: tt.transport}, settings)
 				host.Handle(e.Subscription(sub.name, host.Options(sub.options)), func(context.Context, *host.Message[[]byte]) error { return nil })
 			}
 			found, err := h.Check(t.Context())

@@ -24,6 +24,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq"
 )
 
+var offlineMQTT = values{"url": "mqtt://127.0.0.1:1", "client_id": "a", "session_expiry": "1h"}
+
 func offlineURL(scheme string) values { return values{"url": scheme + "://127.0.0.1:1"} }
 
 func subscriber(transport pluginapi.Transport, settings values, name string, options values) *host.Host {
@@ -55,8 +57,8 @@ func TestSourceIsASharedQueueIfNoGroupCanSeparateServices(t *testing.T) {
 		{nats.New(), "orders", offlineURL("nats"), group, false},
 		{postgres.New(), "orders", offlineURL("postgres"), group, false},
 		{pulsar.New(), "orders", offlineURL("pulsar"), values{"subscription": "orders"}, false},
-		{mqtt.New(), "orders", offlineURL("mqtt"), nil, false},
-		{mqtt.New(), "orders", offlineURL("mqtt"), group, false},
+		{mqtt.New(), "orders", offlineMQTT, nil, false},
+		{mqtt.New(), "orders", offlineMQTT, group, false},
 		{file.New(), "orders", values{"path": "unused.ss"}, group, false},
 	} {
 		t.Run(tt.transport.Describe().Name+" "+tt.name, func(t *testing.T) {

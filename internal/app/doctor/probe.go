@@ -47,8 +47,7 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 	if err := decoder.Decode((*map[string]any)(&settings)); err != nil {
 		return nil, err
 	}
-	probe.Anonymize(e.description.GetTools(), settings, timeout)
-	return settings, nil
+	return settings, probe.Anonymize(e.description.GetTools(), settings, timeout)
 }
 
 // probe connects to e in a host of its own, looks for its sources and destinations, and disconnects.

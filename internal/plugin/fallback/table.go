@@ -32,6 +32,7 @@ func For(name string) Transport {
 			Typical:           new(session()),
 			Tools: &transportpb.Tools{
 				Identity:       []string{"client_id", "clean_start", "session_expiry", "will", "birth"},
+				Settings:       `{"clean_start": true}`,
 				Timeout:        "connect_timeout",
 				Watches:        []*transportpb.Watch{{Names: "[+#]", Options: `{"filter": true}`}, {}},
 				ImplicitTopics: true,

@@ -2009,7 +2009,9 @@ type Tools struct {
 	// The endpoint has no broker. It listens on the setting "bind", or dials the list
 	// "connect", with tcp:// or ipc:// addresses. Tools connect where the service
 	// listens. "sub" requires --consume if the setting "pattern" is "queue" or "rpc".
-	Sockets       bool `protobuf:"varint,8,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	Sockets bool `protobuf:"varint,8,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	// Settings that tools use in place of the service's, one JSON object; optional.
+	Settings      string `protobuf:"bytes,9,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2098,6 +2100,13 @@ func (x *Tools) GetSockets() bool {
 		return x.Sockets
 	}
 	return false
+}
+
+func (x *Tools) GetSettings() string {
+	if x != nil {
+		return x.Settings
+	}
+	return ""
 }
 
 // Watch is a way to subscribe without taking messages from other consumers.
@@ -6552,7 +6561,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05tools\x12!\n" +
 	"\flists_queues\x18\x11 \x01(\bR\vlistsQueues\x12%\n" +
 	"\x0echanges_queues\x18\x12 \x01(\bR\rchangesQueuesB\x16\n" +
-	"\x14_cloud_events_prefix\"\x8d\x02\n" +
+	"\x14_cloud_events_prefix\"\xa9\x02\n" +
 	"\x05Tools\x12\x1a\n" +
 	"\bidentity\x18\x01 \x03(\tR\bidentity\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\tR\atimeout\x127\n" +
@@ -6562,7 +6571,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0fimplicit_topics\x18\x06 \x01(\bR\x0eimplicitTopics\x12\x1d\n" +
 	"\n" +
 	"local_file\x18\a \x01(\bR\tlocalFile\x12\x18\n" +
-	"\asockets\x18\b \x01(\bR\asockets\"7\n" +
+	"\asockets\x18\b \x01(\bR\asockets\x12\x1a\n" +
+	"\bsettings\x18\t \x01(\tR\bsettings\"7\n" +
 	"\x05Watch\x12\x14\n" +
 	"\x05names\x18\x01 \x01(\tR\x05names\x12\x18\n" +
 	"\aoptions\x18\x02 \x01(\tR\aoptions\"\x80\x01\n" +

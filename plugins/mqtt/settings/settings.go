@@ -5,8 +5,9 @@ package settings
 
 import "github.com/longshore-go/longshore/core"
 
-// Settings configures an endpoint. Only URL is required. A field whose default is not
-// its zero value is a pointer if zero is also valid, as in new(false).
+// Settings configures an endpoint. URL is required. An endpoint with a QoS 1 or 2 subscription also needs
+// ClientID and SessionExpiry, unless CleanStart is true. A field whose default is not its zero value is a
+// pointer if zero is also valid, as in new(false).
 type Settings struct {
 	// URL is the broker's address, or several separated by commas for failover. The schemes are
 	// mqtt (or tcp), mqtts (or ssl, tls), ws and wss. The first address may include a
@@ -15,9 +16,9 @@ type Settings struct {
 	// The default ports are 1883, 8883, 80 and 443, and the default WebSocket path is /mqtt. Either
 	// all addresses or none must use TLS. Queries are not supported.
 	URL URL `json:"url" required:"true" doc:"Broker URL, such as mqtt://broker:1883, mqtts://broker or wss://broker/mqtt. Separate several with commas."`
-	// ClientID names the session and must be unique at the broker. If it is empty and
-	// CleanStart is true, a random one is used.
-	ClientID string `json:"client_id" doc:"Unique session name. Random by default; required if clean_start is false."`
+	// ClientID names the session. It must be unique at the broker, and the same after a restart. An
+	// endpoint that needs no persistent session gets a random one by default.
+	ClientID string `json:"client_id" doc:"Session name: unique at the broker, and the same after a restart. Required to subscribe at QoS 1 or 2, unless clean_start is true. Otherwise random by default."`
 	// Username is the user name, if URL has none.
 	Username string `json:"username,omitempty" doc:"User name, if not in url."`
 	// Password is the password, if URL has none.
@@ -25,11 +26,12 @@ type Settings struct {
 	// KeepAlive is the idle time before a ping, in whole seconds. Zero disables pings. The
 	// broker can override it. Default 60s.
 	KeepAlive *core.Duration `json:"keep_alive,omitempty" default:"60s" doc:"Idle time before a ping, in whole seconds; 0s disables pings."`
-	// CleanStart discards the broker's session at each startup. Default true.
-	CleanStart *bool `json:"clean_start,omitempty" default:"true" doc:"Start a new session at each startup."`
+	// CleanStart discards the broker's session at each startup. That loses unacked messages, and those
+	// sent while the service was down. The default is false if the endpoint has a QoS 1 or 2
+	// subscription, and true otherwise.
+	CleanStart *bool `json:"clean_start,omitempty" doc:"Discard the session and its messages at each startup. Defaults to false if the endpoint subscribes at QoS 1 or 2, and to true otherwise."`
 	// SessionExpiry is how long the broker keeps a disconnected session, in whole seconds.
-	// A persistent session needs this, and CleanStart false.
-	SessionExpiry core.Duration `json:"session_expiry,omitempty" default:"0s" min:"0s" doc:"How long the broker keeps a disconnected session, in whole seconds."`
+	SessionExpiry core.Duration `json:"session_expiry,omitempty" default:"0s" min:"0s" doc:"How long the broker keeps a disconnected session, in whole seconds. Required to subscribe at QoS 1 or 2, unless clean_start is true."`
 	// MaxPacketSize limits packets in both directions. The broker silently drops larger
 	// incoming messages. Default 65 MiB.
 	MaxPacketSize int64 `json:"max_packet_size,omitempty" default:"68157440" min:"1024" max:"68157440" doc:"Packet limit in bytes. The broker silently drops larger incoming messages."`
@@ -67,9 +69,9 @@ type Settings struct {
 	// PasswordFile names a file that holds the password. It is read at each connect.
 	PasswordFile string `json:"password_file,omitempty" doc:"File that holds the password; read at each connect."`
 	// OrderedAcks sends acks in arrival order, for brokers that require it. Acks are then
-	// cumulative: a failed message without a retry policy is acked and lost. A crash also
-	// redelivers the messages whose acks were waiting for earlier ones.
-	OrderedAcks bool `json:"ordered_acks,omitempty" doc:"Send acks in arrival order, for brokers that require it. Set max_attempts too."`
+	// cumulative: with host.Lossy, a failed message without a retry policy is acked and lost. A crash
+	// also redelivers the messages whose acks were waiting for earlier ones.
+	OrderedAcks bool `json:"ordered_acks,omitempty" doc:"Send acks in arrival order, for brokers that require it."`
 	// LowLatency reads each message as soon as it arrives, which uses more CPU. By default, a busy
 	// connection pauses for up to 1 ms between reads. Only plain TCP connections pause, above 3,000
 	// messages a second, and only if they neither publish nor receive QoS 0.
@@ -125,8 +127,8 @@ type SubscribeOptions struct {
 	// Group names a shared subscription. Each message goes to one member.
 	Group string `json:"group,omitempty" min:"1" doc:"Shared subscription group: each message goes to one member."`
 	// RetainHandling says when the broker sends retained messages. MQTT sends none to
-	// groups, but Mosquitto 2.0.11 does. Default [RetainHandlingNew].
-	RetainHandling string `json:"retain_handling,omitempty" default:"new" enum:"always,new,never" doc:"When to receive retained messages: always, never, or if the subscription is new."`
+	// groups, but Mosquitto 2.0.11 does. Default [RetainHandlingNew], so a resumed session gets none.
+	RetainHandling string `json:"retain_handling,omitempty" default:"new" enum:"always,new,never" doc:"When to receive retained messages: always, never, or if the subscription is new to the session."`
 	// NoLocal skips this connection's own publishes. Not allowed with a group.
 	NoLocal bool `json:"no_local,omitempty" doc:"Skip this connection's own publishes. Not allowed with a group."`
 	// RetainAsPublished preserves the publisher's retain flag.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"time"
 
 	server "github.com/mochi-mqtt/server/v2"
 	"github.com/mochi-mqtt/server/v2/listeners"
@@ -62,7 +63,10 @@ func (b *broker) close() {
 
 // settings returns the settings of an endpoint that connects to the broker.
 func (b *broker) settings() mqtt.Settings {
-	return mqtt.Settings{URL: mqtt.URL("mqtt://" + b.address), ClientID: "demo", Username: "demo", Password: core.NewSecret(b.password)}
+	return mqtt.Settings{
+		URL: mqtt.URL("mqtt://" + b.address), Username: "demo", Password: core.NewSecret(b.password),
+		ClientID: "demo", SessionExpiry: core.Duration(time.Hour),
+	}
 }
 
 // passwordHook grants full access to clients that know the password.

@@ -75,7 +75,9 @@ func (t Target) resolve(e config.Endpoint, d *transportpb.DescribeResponse) (set
 	tools := d.GetTools()
 	settings, options = map[string]any{}, map[string]any{}
 	maps.Copy(settings, e.Settings)
-	probe.Anonymize(tools, settings, t.Timeout)
+	if err := probe.Anonymize(tools, settings, t.Timeout); err != nil {
+		return nil, nil, err
+	}
 	if tools.GetLocalFile() && t.Mode != Send {
 		settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
 	}

@@ -27,8 +27,8 @@ const (
 
 var eventText = [events]string{
 	dropped:    "the QoS 0 queue is full, so messages are dropped; add workers, or raise qos0_queue and qos0_queue_bytes",
-	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start to remove the stale subscription",
-	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start to remove it",
+	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start: true to remove the stale subscription",
+	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start: true to remove it",
 	expired:    "messages expired while queued and were not delivered",
 	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check TMPDIR, or lower receive_maximum",
 }

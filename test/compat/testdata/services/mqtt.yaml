@@ -1,6 +1,6 @@
 endpoints:
   kept: {transport: mqtt, settings: {url: "mqtts://127.0.0.1", client_id: harbour, clean_start: false, session_expiry: 24h}}
-  fresh: {transport: mqtt, settings: {url: "mqtts://127.0.0.1", client_id: harbour-tools}}
+  fresh: {transport: mqtt, settings: {url: "mqtts://127.0.0.1", client_id: harbour-tools, clean_start: true}}
 defaults: {lossy: true}
 subscriptions:
   - from: kept

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mqtt_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+func TestSubscriptionWithAcksNeedsAPersistentSession(t *testing.T) {
+	const hour = core.Duration(time.Hour)
+	type options = []settings.SubscribeOptions
+	const neither = "client_id: my-service-1; session_expiry: 24h; clean_start: true; ClientID; SessionExpiry; CleanStart"
+	for _, tt := range []struct {
+		name    string
+		set     settings.Settings
+		options options // one for each subscription
+		words   string  // words that the refusal must contain; "" if there is none
+	}{
+		{"defaults", settings.Settings{}, options{{}, {}}, neither},
+		{"QoS 2 before QoS 0", settings.Settings{}, options{{QoS: new(2)}, {QoS: new(0)}}, neither},
+		{"only an id", settings.Settings{ClientID: "a"}, options{{}}, "settings.session_expiry; session_expiry: 24h"},
+		{"only an expiry", settings.Settings{SessionExpiry: hour}, options{{}}, "settings.client_id; client_id: my-service-1"},
+		{"no clean start and no expiry", settings.Settings{ClientID: "a", CleanStart: new(false)}, options{{}}, "session_expiry: 24h"},
+		{"a group", settings.Settings{}, options{{Group: "g"}}, "Each replica; its own client_id"},
+		{"an id and an expiry", settings.Settings{ClientID: "a", SessionExpiry: hour}, options{{}}, ""},
+		{"a clean start", settings.Settings{CleanStart: new(true)}, options{{}}, ""},
+		{"QoS 0", settings.Settings{}, options{{QoS: new(0)}}, ""},
+		{"no subscription", settings.Settings{}, nil, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.set.URL = offlineSettings().URL
+			u := usage()
+			for i, o := range tt.options {
+				u = usage(append(u.Registrations, registration(t, []string{"a", "b"}[i], o))...)
+			}
+			got := configure(t, tt.set).Inspect(u).Findings
+			if tt.words == "" {
+				if len(got) > 0 {
+					t.Errorf("got %+v, want no refusal", got)
+				}
+			} else if wrong := servicetest.CheckFinding(got, false, tt.words); wrong != "" {
+				t.Error(wrong)
+			}
+		})
+	}
+}
+
+func TestRestartResumesTheSessionByDefault(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name       string
+		qos        int
+		cleanStart *bool
+		want       string // the first message after the restart
+	}{
+		{"defaults", 1, nil, "while down"},
+		{"a clean start", 1, new(true), "retained"},
+		{"QoS 0 needs no session", 0, nil, "retained"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			url := "mqtt://" + embed(t, false).address
+			set := settings.Settings{URL: settings.URL(url), ClientID: clientID, SessionExpiry: core.Duration(time.Hour), CleanStart: tt.cleanStart}
+			u := usage(registration(t, "a", settings.SubscribeOptions{QoS: &tt.qos}))
+			first := opened(t, set, u)
+			first.subscribe(u.Registrations[0])
+			first.close()
+
+			peer, retained := connectAs(t, url, "peer"), servicetest.Message("a", "retained")
+			retained.Options = servicetest.Options(t, settings.PublishOptions{Retain: true})
+			peer.mustPublish(servicetest.Message("a", "while down"), retained)
+
+			second := opened(t, set, u)
+			got, _ := second.receive(second.subscribe(u.Registrations[0]), 1)
+			servicetest.Expect(t, "first message", servicetest.Payloads(got)[:1], tt.want)
+		})
+	}
+}
