@@ -150,7 +150,7 @@ func (s *sample) startMosquitto(lines ...string) *mosquitto.Broker {
 const gatewayFile = `
 journal: {path: gateway.db}
 endpoints:
-  local: {transport: mqtt, path: %[1]q, settings: {url: %[2]q, client_id: gateway, session_expiry: 1h}}
+  local: {transport: mqtt, path: %[1]q, settings: {url: %[2]q, client_id: gateway, clean_start: false, session_expiry: 1h}}
   uplink: {transport: mqtt, path: %[1]q, settings: {url: "mqtt://%[3]s"}}
 defaults: %[4]s
 subscriptions:
