@@ -1,5 +1,4 @@
 # A persistent session. reports.sh substitutes the URL of the broker it starts.
 url: mqtt://127.0.0.1:1883
 client_id: "{case}"
-clean_start: false
 session_expiry: 1h
