@@ -32,7 +32,7 @@ func (c *conn) Subscribe(_ context.Context, r pluginapi.Registration) (pluginapi
 	if !streamkey.Valid(r.Name) {
 		return nil, keyFault("subscribe", r.Name)
 	}
-	return c.stdin.subscribe(c, r.Name)
+	return c.stdin.subscribe(c, r)
 }
 
 // Publish prints messages in order. With the loopback setting, it delivers a message to

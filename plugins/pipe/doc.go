@@ -13,8 +13,12 @@
 //
 // A line is "[timestamp | key | sequence | shard] payload", with the timestamp in UTC. Each field
 // is optional, but a sequence needs a key, and a shard needs a sequence. A line with no key or an
-// unclosed bracket goes to every subscription, under the name broadcast. A line with an invalid
-// field is logged and skipped.
+// unclosed bracket goes to every subscription, under the name broadcast.
+//
+// A line is undecodable if it has an invalid field, a key that no subscription reads, or too many
+// headers. It goes to one subscription, with the whole line as its payload. That is the first
+// subscription to its key, or else the endpoint's first. A line that exceeds [MaxMessage] is
+// undecodable too, but has no payload.
 //
 // Input can be UTF-8, or UTF-16 with a byte order mark. CRLF line endings and byte order marks are
 // removed, unless binary_input is set.
@@ -37,6 +41,6 @@
 // If the output's disk is full, the plugin keeps trying for 30 seconds. Other write errors, such as a
 // closed pipe, stop it at once.
 //
-// If lines are missing, read the log record at exit. It counts the lines that had no subscription
-// (other_keys), were invalid (bad), or were read ahead but never delivered (lost).
+// If lines are missing, read the log record at exit. It counts the lines that were read ahead but
+// never delivered.
 package pipe

@@ -75,19 +75,6 @@ func TestCRLineEndingsWarn(t *testing.T) {
 	b.warnedOnce("CR line endings")
 }
 
-func TestSkippedLinesAreCountedWithAHint(t *testing.T) {
-	b := open(t, settings.Settings{})
-	s := b.subscribe("k")
-	b.feed("[INFO] started\n[k] x\n[WARN] late\n")
-	b.receiveToEOF(s)
-	b.end()
-	b.warnedOnce("set plain_input")
-	b.warnedOnce("lines=3 lost=0 other_keys=2")
-	if got := b.lost.Total(); got != 2 {
-		t.Errorf("reported %d lost messages, want 2", got)
-	}
-}
-
 func TestBufferedLinesAreCountedAtShutdown(t *testing.T) {
 	text := strings.Repeat("1\n", 999) + "partial" // small enough for one atomic write
 	for _, in := range []string{text, inUTF16(binary.LittleEndian, "\ufeff"+text)} {
@@ -100,7 +87,7 @@ func TestBufferedLinesAreCountedAtShutdown(t *testing.T) {
 		}
 		b.end()
 		want := 1000 - len(batch.Deliveries)
-		b.warnedOnce(fmt.Sprintf("lines=1000 lost=%d ", want))
+		b.warnedOnce(fmt.Sprintf("lines=1000 lost=%d\n", want))
 		if got := b.lost.Total(); int(got) != want {
 			t.Errorf("reported %d lost messages, want %d", got, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
@@ -91,37 +93,31 @@ func TestLineForms(t *testing.T) {
 	}
 }
 
-// A malformed line is reported with its number and reason, and reading continues. The final log line
-// accounts for every input line.
-func TestBadLines(t *testing.T) {
+// A line that no subscription would get is undecodable and keeps its text, and reading continues.
+func TestBadLinesAreUndecodable(t *testing.T) {
 	bad := []string{
 		`["a"]`, `[1,2]`, `[Jan 1, 2022] x`, `[ ] x`, `[orders | x] y`, `[orders | 1 | 2 | 3] y`, `[orders | ] y`,
 		`[orders | 18446744073709551616] y`, `[orders | -1] y`, "[\xff] y", `[a b] y`, `[` + strings.Repeat("k", 250) + `] y`,
 		`[2026-13-30T02:26:30 | orders] y`, `[orders | 2026-11-30T02:26:30] y`, `[2026-11-30T02:26:30. | orders] y`,
+		`[INFO] started`, `[ OK ] mounted`, `[1]`,
+		"[orders] " + string(envelope.Append(nil, slices.Repeat(core.Headers{{Name: "a"}}, envelope.MaxHeaders+1), nil)),
 	}
 	b := open(t, settings.Settings{})
 	s := b.subscribe("orders")
-	b.feed("[orders] first\n" + strings.Join(bad, "\n") + "\n[other] z\n[orders] last\n")
-	ds, rs := b.receiveToEOF(s)
-	if diff := cmp.Diff([]string{"orders first stream-sequence=0", "orders last stream-sequence=1"}, servicetest.Texts(ds)); diff != "" {
-		t.Error(diff)
+	b.feedAll("[orders] first\n" + strings.Join(bad, "\n") + "\n[orders | 1] last\n")
+	ds, _ := b.receiveToEOF(s)
+	if len(ds) != len(bad)+2 {
+		t.Fatalf("got %d deliveries, want %d", len(ds), len(bad)+2)
 	}
-	if len(rs) != len(bad) {
-		t.Fatalf("%d reports for %d lines: %+v", len(rs), len(bad), rs)
+	if last := ds[len(ds)-1]; last.Undecodable != nil || string(last.Message.Payload) != "last" {
+		t.Errorf("the last line is %q, with the fault %v", last.Message.Payload, last.Undecodable)
 	}
-	for i, r := range rs {
-		if r.Fault.Code != core.FaultInvalid || r.Position != fmt.Sprintf("line %d", i+2) {
-			t.Errorf("%s: %+v at %s", bad[i], r.Fault, r.Position)
+	for i, text := range bad {
+		d := ds[i+1]
+		reason := d.Undecodable.Error()
+		if string(d.Message.Payload) != text || !strings.HasPrefix(reason, fmt.Sprintf("line %d: ", i+2)) || !strings.Contains(reason, "plain_input") {
+			t.Errorf("%.80q: got the payload %.80q and the fault %q", text, d.Message.Payload, reason)
 		}
-	}
-	if want := `line skipped: "\"a\"" in the brackets is not a time, stream key, sequence or shard; ` +
-		`put a key before the payload, as in "[orders] ...", or set plain_input`; rs[0].Fault.Message != want {
-		t.Errorf("reason %q", rs[0].Fault.Message)
-	}
-	b.end()
-	total := fmt.Sprintf("lines=%d lost=0 other_keys=1 bad=%d", len(bad)+3, len(bad))
-	if log := b.log.String(); !strings.Contains(log, total) {
-		t.Errorf("the log has no %q: %s", total, log)
 	}
 }
 
@@ -131,7 +127,7 @@ func TestSequences(t *testing.T) {
 	b.feed("[a] 0\n[a] 1\n[other] x\nall\n[a | 7] 7\n[a] 7 again\n[a] 8\n[a | 3 | 1] shard\nall\n")
 	ds, _ := b.receiveToEOF(s)
 	want := []string{
-		"a 0 stream-sequence=0", "a 1 stream-sequence=1", "broadcast all stream-sequence=0",
+		"a 0 stream-sequence=0", "a 1 stream-sequence=1", "a [other] x", "broadcast all stream-sequence=0",
 		"a 7 stream-sequence=7", "a 7 again stream-sequence=7", "a 8 stream-sequence=8",
 		"a shard stream-sequence=3", "broadcast all stream-sequence=1",
 	}
@@ -141,13 +137,17 @@ func TestSequences(t *testing.T) {
 }
 
 // A line without a key reaches every subscription. A line with a key reaches only that key's subscriptions.
+// An undecodable line reaches only the one that was registered first.
 func TestSubscriptionsShareTheReader(t *testing.T) {
 	b := open(t, settings.Settings{})
 	keys := []string{"a", "b", "a"}
 	got := make([][]string, len(keys))
 	done := make(chan int)
-	for i, key := range keys {
-		s := b.subscribe(key)
+	for i, key := range slices.Backward(keys) {
+		s, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{ID: uint32(i), Name: key})
+		if err != nil {
+			t.Fatal(err)
+		}
 		go func() {
 			ds, _, _, _ := b.all(s)
 			got[i] = servicetest.Texts(ds)
@@ -159,7 +159,8 @@ func TestSubscriptionsShareTheReader(t *testing.T) {
 		<-done
 	}
 	a := []string{"a 1 stream-sequence=0", "broadcast for all stream-sequence=0", "a 4 stream-sequence=1"}
-	want := [][]string{a, {"broadcast for all stream-sequence=0", "b 2 stream-sequence=0"}, a}
+	first := slices.Insert(slices.Clone(a), 2, "a [c] 3")
+	want := [][]string{first, {"broadcast for all stream-sequence=0", "b 2 stream-sequence=0"}, a}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

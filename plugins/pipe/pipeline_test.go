@@ -172,7 +172,7 @@ func TestChain(t *testing.T) {
 	}
 }
 
-// Through a real service, valid lines arrive unchanged. Each invalid line logs one warning with its number.
+// Through a lossy service, valid lines arrive unchanged. Each invalid line logs one warning with its number.
 func TestLineSyntax(t *testing.T) {
 	s := newStage(t, forwarding("k", "out", ""))
 	s.Stdin = strings.NewReader("\xef\xbb\xbf[k] with a mark\n\n[x\n[k | x] bad\n[k | 1 | 2 | 3] bad\n[k] crlf\r\n[k] a | b ] c\n[k] \x00 nul\n[k] \xff\n[1,2]\n")
@@ -189,7 +189,7 @@ func TestLineSyntax(t *testing.T) {
 		t.Error(diff)
 	}
 	for _, n := range []int{4, 5, 10} {
-		if got := strings.Count(s.log.String(), fmt.Sprintf("line %d\"", n)); got != 1 {
+		if got := strings.Count(s.log.String(), fmt.Sprintf("\"line %d: ", n)); got != 1 {
 			t.Errorf("line %d: %d warnings\n%s", n, got, s.log)
 		}
 	}

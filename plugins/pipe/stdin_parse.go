@@ -4,6 +4,8 @@ package pipe
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -12,70 +14,72 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// parsedLine is the result of parsing an input line. It holds a delivery or an error
-// report, or marks the line as skipped.
+// parsedLine is an input line as a delivery, which may be undecodable.
 type parsedLine struct {
 	number   uint64
-	key      string // empty if the line goes to every subscription
+	key      string // empty if the line has no key that a subscription reads
 	delivery pluginapi.Delivery
 	size     int
-	report   *pluginapi.Report // set instead of delivery for a bad line
-	skip     bool              // no subscription reads the key
 }
 
-// parse converts an input line to a delivery, or to an error report.
+// parse converts an input line to a delivery. If no handler can get the line, the delivery is
+// undecodable, so that the host's rules decide whether to keep it.
 func (sr *stdinReader) parse(raw rawLine) parsedLine {
-	if raw.oversize > 0 {
-		return sr.badLine(raw, fault.Permanent(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", raw.oversize, sr.lines.limit))
-	}
 	if !sr.settings.BinaryInput {
 		raw.text = trimBOMAndCR(raw.text)
 		if raw.number == 1 && sr.lines.eof && bytes.IndexByte(raw.text, '\r') >= 0 {
 			sr.log.Warn("standard input has CR line endings and is read as one line; convert it with mac2unix")
 		}
 	}
-	position := strconv.AppendUint(nil, raw.number, 10)
-	if sr.settings.PlainInput {
-		if len(raw.text) > MaxMessage {
-			return sr.badLine(raw, fault.Permanent(core.FaultTooLarge, "line of %d bytes skipped: the limit is %d", len(raw.text), MaxMessage))
-		}
-		return parsedLine{
-			delivery: pluginapi.Delivery{Message: core.Message{Payload: raw.text}, Position: position},
-			size:     len(raw.text),
+	p := parsedLine{number: raw.number}
+	d := &p.delivery
+	d.Position = strconv.AppendUint(nil, raw.number, 10)
+	switch {
+	case raw.oversize > 0:
+		d.Undecodable = tooLarge(raw.oversize)
+	case sr.settings.PlainInput:
+		d.Message.Payload = raw.text
+	default:
+		d.Undecodable = sr.decode(raw.text, &p)
+		if d.Undecodable != nil {
+			d.Message = core.Message{Payload: raw.text}
 		}
 	}
-	l, err := parseLine(raw.text)
+	if n := d.Message.Size(); n > MaxMessage {
+		d.Message, d.Undecodable = core.Message{}, tooLarge(int64(n))
+	}
+	if d.Undecodable != nil { // the host's log does not show the position
+		d.Undecodable.Message = fmt.Sprintf("line %d: %s", raw.number, d.Undecodable.Message)
+	}
+	p.size = d.Message.Size()
+	return p
+}
+
+// decode fills in p from a line in the default format, or returns why the line is undecodable.
+func (sr *stdinReader) decode(text []byte, p *parsedLine) *core.Fault {
+	l, err := parseLine(text)
 	if err != nil {
-		return sr.badLine(raw, fault.Permanent(core.FaultInvalid, "line skipped: %v", err))
+		return fault.Permanent(core.FaultInvalid, "%v", err)
 	}
 	number, subscribed := sr.assignSequence(&l)
 	if !subscribed {
-		sr.warnSkipOnce.Do(func() {
-			sr.log.Warn("skipping lines whose [key] has no subscription; subscribe to it, or set plain_input to read whole lines",
-				"key", string(l.key), "line", raw.number)
-		})
-		return parsedLine{skip: true}
+		return fault.Permanent(core.FaultInvalid,
+			"no subscription reads the key %s; subscribe to it, or set plain_input to read whole lines", quote(string(l.key)))
 	}
+	p.key = string(l.key)
 	headers, payload, err := sr.decoder.DecodeWithSequence(l.payload, number)
 	if err != nil {
-		return sr.badLine(raw, fault.Permanent(core.FaultTooLarge, "line skipped: %v", err))
+		return fault.Permanent(core.FaultTooLarge, "%v; send fewer, or set plain_input to read whole lines", err)
 	}
-	m := core.Message{Name: broadcast, Headers: headers, Payload: payload}
-	if l.key != nil {
-		m.Name = string(l.key)
-	}
-	if n := m.Size(); n > MaxMessage {
-		return sr.badLine(raw, fault.Permanent(core.FaultTooLarge, "line skipped: payload and headers of %d bytes, the limit is %d", n, MaxMessage))
-	}
-	return parsedLine{
-		key:      string(l.key),
-		delivery: pluginapi.Delivery{Message: m, Position: position, PublishedAt: l.timestamp},
-		size:     m.Size(),
-	}
+	p.delivery.Message = core.Message{Name: cmp.Or(p.key, broadcast), Headers: headers, Payload: payload}
+	p.delivery.PublishedAt = l.timestamp
+	return nil
 }
 
-func (sr *stdinReader) badLine(raw rawLine, f *core.Fault) parsedLine {
-	return parsedLine{report: &pluginapi.Report{Fault: f, Position: "line " + strconv.FormatUint(raw.number, 10)}}
+// tooLarge returns the fault of a line that does not fit into a message, and so not into a dead letter.
+func tooLarge(size int64) *core.Fault {
+	return fault.Permanent(core.FaultTooLarge,
+		"its %d bytes are over the limit of %d, and are not kept; send shorter lines", size, MaxMessage)
 }
 
 // assignSequence returns the sequence number for a line. It reports false, without

@@ -3,10 +3,12 @@
 package pipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,12 +21,10 @@ import (
 )
 
 // Limits on read-ahead. A subscription without credit still queues lines while input is read for other
-// subscriptions, up to maxQueued lines or maxQueuedBytes. At most maxReports reports of bad lines wait for
-// the next Receive.
+// subscriptions, up to maxQueued lines or maxQueuedBytes.
 const (
 	maxQueued      = 64
 	maxQueuedBytes = 1 << 20
-	maxReports     = 64
 )
 
 // maxBatch is the maximum number of lines parsed at a time.
@@ -55,25 +55,22 @@ type stdinReader struct {
 	reading  bool
 	draining bool
 
-	decoder      envelope.Decoder // used only by the reader goroutine
-	warnSkipOnce sync.Once
+	decoder envelope.Decoder // used only by the reader goroutine
 
 	mu            sync.Mutex
-	wake          chan struct{} // wakes the reader when there is credit, or at shutdown
-	subs          []*subscription
+	wake          chan struct{}   // wakes the reader when there is credit, or at shutdown
+	subs          []*subscription // in the order of their registration
 	started       bool
 	closed        bool
 	inputEnded    bool        // the input reached EOF or failed
 	readFault     *core.Fault // why the input failed; nil after EOF
 	abortFault    *core.Fault // if set, every subscription fails with this fault at once
-	reports       []pluginapi.Report
 	sequences     sequences
 	loopbackUsage loopbackUsage
 
 	// lastLine is the number of the last line passed to enqueue. lostLines counts the
-	// lines that were read but not delivered, otherKeyLines those whose key has no
-	// subscription, and badLines those that could not be parsed.
-	lastLine, lostLines, otherKeyLines, badLines uint64
+	// lines that were read but not delivered.
+	lastLine, lostLines uint64
 }
 
 func newStdinReader(in input, set settings.Settings, maxLine int, log *slog.Logger, losses *pluginapi.LossCounter) *stdinReader {
@@ -93,14 +90,15 @@ func newStdinReader(in input, set settings.Settings, maxLine int, log *slog.Logg
 }
 
 // subscribe adds a subscription. The first one starts the reader goroutine.
-func (sr *stdinReader) subscribe(c *conn, key string) (*subscription, error) {
+func (sr *stdinReader) subscribe(c *conn, r pluginapi.Registration) (*subscription, error) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	if sr.closed {
 		return nil, fault.Closed("subscribe")
 	}
-	s := &subscription{conn: c, stdin: sr, key: key, wake: make(chan struct{}, 1)}
+	s := &subscription{conn: c, stdin: sr, id: r.ID, key: r.Name, wake: make(chan struct{}, 1)}
 	sr.subs = append(sr.subs, s)
+	slices.SortStableFunc(sr.subs, func(a, b *subscription) int { return cmp.Compare(a.id, b.id) })
 	if !sr.started {
 		sr.started = true
 		go sr.run()
@@ -123,9 +121,7 @@ func (sr *stdinReader) run() {
 			if !ok {
 				break
 			}
-			inputLine := sr.parse(raw)
-			inputLine.number = raw.number
-			parsed = append(parsed, inputLine)
+			parsed = append(parsed, sr.parse(raw))
 		}
 		switch {
 		case len(parsed) > 0:
@@ -245,9 +241,6 @@ func (sr *stdinReader) route(batch []parsedLine) bool {
 
 // hasRoom reports whether inputLine can be queued. sr.mu must be held.
 func (sr *stdinReader) hasRoom(inputLine *parsedLine) bool {
-	if inputLine.report != nil {
-		return len(sr.reports) < maxReports
-	}
 	for _, s := range sr.subs {
 		if s.wants(inputLine) && s.full() {
 			return false
@@ -259,11 +252,6 @@ func (sr *stdinReader) hasRoom(inputLine *parsedLine) bool {
 // enqueue queues inputLine for every subscription that wants it. sr.mu must be held.
 func (sr *stdinReader) enqueue(inputLine *parsedLine) {
 	sr.lastLine = inputLine.number
-	if inputLine.report != nil {
-		sr.badLines++
-		sr.reports = append(sr.reports, *inputLine.report)
-		return
-	}
 	delivered := false
 	for _, s := range sr.subs {
 		if s.wants(inputLine) {
@@ -271,9 +259,8 @@ func (sr *stdinReader) enqueue(inputLine *parsedLine) {
 			delivered = true
 		}
 	}
-	if !delivered {
-		sr.otherKeyLines++
-		sr.losses.Add(1)
+	if !delivered { // its subscriptions have closed since it was parsed
+		sr.countLost(1)
 	}
 }
 
@@ -336,9 +323,9 @@ func (sr *stdinReader) close(ctx context.Context) error {
 	}
 	sr.countLost(sr.lines.discard(sr.in))
 	level, msg := slog.LevelDebug, "standard input closed"
-	if sr.lostLines+sr.otherKeyLines+sr.badLines > 0 {
+	if sr.lostLines > 0 {
 		level, msg = slog.LevelWarn, "standard input closed; some lines were not delivered"
 	}
-	sr.log.Log(ctx, level, msg, "lines", sr.lines.number, "lost", sr.lostLines, "other_keys", sr.otherKeyLines, "bad", sr.badLines)
+	sr.log.Log(ctx, level, msg, "lines", sr.lines.number, "lost", sr.lostLines)
 	return nil
 }

@@ -69,8 +69,8 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 	}
 }
 
-// An envelope with the largest allowed payload is delivered. A payload that is one byte larger is reported as
-// an error, and so is an overlong line. Reading continues after both.
+// An envelope with the largest allowed payload is delivered. A payload that is one byte larger is
+// undecodable, and so is an overlong line. Reading continues after both.
 func TestLargestMessages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs messages of the largest size; make test runs it")
@@ -92,11 +92,15 @@ func TestLargestMessages(t *testing.T) {
 		}
 		_ = b.in.Close()
 	}()
-	ds, rs := b.receiveToEOF(s)
-	if len(ds) != 2 || len(ds[0].Message.Payload) != limit-sequence || string(ds[1].Message.Payload) != "z" {
-		t.Errorf("%d deliveries", len(ds))
+	ds, _ := b.receiveToEOF(s)
+	if len(ds) != 4 {
+		t.Fatalf("got %d deliveries, want 4", len(ds))
 	}
-	if len(rs) != 2 || rs[0].Fault.Code != core.FaultTooLarge || rs[1].Fault.Code != core.FaultTooLarge || rs[1].Position != "line 3" {
-		t.Errorf("reports %+v", rs)
+	for i, size := range []int{limit - sequence, 0, 0, 1} {
+		f := ds[i].Undecodable
+		tooLarge := f != nil && f.Code == core.FaultTooLarge
+		if len(ds[i].Message.Payload) != size || tooLarge != (size == 0) {
+			t.Errorf("line %d: got %d bytes and the fault %v, want %d bytes", i+1, len(ds[i].Message.Payload), f, size)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 type subscription struct {
 	conn  *conn
 	stdin *stdinReader
+	id    uint32 // the ID of the registration
 	key   string
 	wake  chan struct{} // wakes Receive
 
@@ -39,9 +40,15 @@ type queuedLine struct {
 	bytes    int
 }
 
-// wants reports whether inputLine is for this subscription.
+// wants reports whether inputLine is for this subscription. An undecodable line goes only to the
+// first subscription that matches, so that it makes one dead letter.
 func (s *subscription) wants(inputLine *parsedLine) bool {
-	return !inputLine.skip && inputLine.report == nil && (inputLine.key == "" || inputLine.key == s.key)
+	matches := func(o *subscription) bool { return inputLine.key == "" || inputLine.key == o.key }
+	if !matches(s) {
+		return false
+	}
+	subs := s.stdin.subs
+	return inputLine.delivery.Undecodable == nil || s == subs[slices.IndexFunc(subs, matches)]
 }
 
 func (s *subscription) full() bool {
@@ -114,7 +121,7 @@ func (s *subscription) beginReceive(due *dueReceipts) {
 func hasCredit(room pluginapi.Room) bool { return room.Messages > 0 && room.Bytes > 0 }
 
 func isEmptyBatch(b *pluginapi.Batch) bool {
-	return len(b.Reports)+len(b.Deliveries) == 0 && !b.CaughtUp
+	return len(b.Deliveries) == 0 && !b.CaughtUp
 }
 
 // nextBatch builds a batch from the queued messages, loopback messages first.
@@ -122,10 +129,6 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	i := s.stdin
 	if i.abortFault != nil {
 		return b, i.abortFault
-	}
-	if len(i.reports) > 0 {
-		b.Reports, i.reports = i.reports, nil
-		monitor.Signal(i.wake)
 	}
 	s.deliveries = s.deliveries[:0]
 	var taken int64

@@ -31,7 +31,7 @@ const (
 )
 
 // MaxLine returns the maximum input line length in bytes: the size of the
-// largest message after base64 encoding. Longer lines are reported and skipped.
+// largest message after base64 encoding. Longer lines are undecodable.
 func MaxLine() int {
 	return maxLinePrefix + len("rs1:") + base64.StdEncoding.EncodedLen(MaxMessage+8*MaxHeaders+4)
 }

@@ -72,7 +72,7 @@ func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	}
 	p.awaitLog("code", "L-END", "subscription", "orders")
 	p.terminate()
-	for _, code := range []string{"L-PAN", "L-STREAM"} {
+	for _, code := range []string{"L-PAN", "L-DEC"} {
 		if len(p.log.withCode(code, "")) == 0 {
 			t.Errorf("the log has no %s", code)
 		}
