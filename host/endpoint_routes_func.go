@@ -28,7 +28,13 @@ func (r *retryFuncRoutes) route(d *settlement.Delivery) (route core.Route, err e
 	if err != nil {
 		return core.Route{State: core.RouteRefused}, err
 	}
-	return r.resolve(r.sub.resolve(to))
+	route, err = r.resolve(r.sub.resolve(to))
+	// Startup refuses such a destination for RetryTo, but cannot know what a function returns.
+	if err == nil && route.Caps.Headers == core.HeadersNone && r.sub.policy.Lossless {
+		route.State = core.RouteRefused
+		err = fmt.Errorf("%s does not support headers, which retries need for the attempt count; choose another destination", route.To)
+	}
+	return route, err
 }
 
 // call runs the user's function on its own goroutine, so that a panic or

@@ -96,6 +96,24 @@ func (e *HandlerError) Error() string {
 // Unwrap returns the failure.
 func (e *HandlerError) Unwrap() error { return e.Err }
 
+// FailedLinesError reports that the host read its standard input to the end, but some lines
+// failed. A line counts once for each subscription in which it failed. Dropped lines do not
+// count, and neither do those of a [Lossy] subscription.
+type FailedLinesError struct {
+	DeadLettered uint64
+	Parked       uint64 // kept in the journal, because their dead letter or retry could not be published
+	Lost         uint64 // neither handled nor kept, as after [Leave]
+}
+
+// Error gives the totals.
+func (e *FailedLinesError) Error() string {
+	totals := fmt.Sprintf("%d dead-lettered, %d lost", e.DeadLettered, e.Lost)
+	if e.Parked > 0 {
+		totals += fmt.Sprintf(", %d parked in the journal", e.Parked)
+	}
+	return "lines of standard input failed: " + totals + "; see the log for the causes"
+}
+
 // AbandonedError lists, by subscription, the messages that shutdown has lost, and the work that was
 // unfinished when it timed out or was aborted.
 type AbandonedError struct {

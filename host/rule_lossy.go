@@ -16,7 +16,7 @@ import (
 //   - A dead letter is discarded, unless you set a destination or the broker has a dead-letter queue.
 //   - An undecodable message is discarded; see [OnUndecodable].
 //   - Without a journal, a message is acked before its delayed copy is published, so a crash loses it.
-//   - A run on standard input continues after a failed line.
+//   - A run on standard input continues after a failed line, and ends without a [FailedLinesError].
 //   - [ByKey] needs neither [KeepOrder] nor [AllowReordering].
 //
 // If every subscription is lossy, a journal does not bring a shutdown timeout; see [WithDrainLimit].

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -72,6 +73,7 @@ var errAlreadyRun = errors.New("run host: Run was already called; create a new h
 // errors, joined:
 //   - [*StartError] if the host did not start
 //   - [*EndpointError] or [*HandlerError] if a failure stopped the host
+//   - [*FailedLinesError] if standard input has ended, and lines were dead-lettered or lost
 //   - [*AbandonedError] if shutdown left work unfinished
 func (h *Host) Run(ctx context.Context) error {
 	h.mustExist("Run")
@@ -139,7 +141,7 @@ func (r *run) notifyChanged() {
 }
 
 // serve blocks until the host should shut down. It returns the failure, or nil if ctx
-// is done or all sources have ended.
+// is done or all sources have ended without one.
 func (r *run) serve(ctx context.Context) error {
 	idle := idleWatch{topology: &r.topology, durable: r.durable, stayUp: r.opts.stayUp}
 	var poll *time.Timer
@@ -154,7 +156,7 @@ func (r *run) serve(ctx context.Context) error {
 		switch idle.progress(ctx) {
 		case sourcesDone:
 			r.log.Info("all sources have ended")
-			return r.pendingFailure()
+			return cmp.Or(r.pendingFailure(), r.failedLines())
 		case sourcesDraining:
 			if poll == nil {
 				poll = time.NewTimer(idlePoll)
@@ -175,4 +177,23 @@ func (r *run) serve(ctx context.Context) error {
 		case <-recheck:
 		}
 	}
+}
+
+// failedLines returns a *FailedLinesError if lines of standard input have failed, or else nil. A
+// script has only the exit status to learn that the output is incomplete.
+func (r *run) failedLines() error {
+	var total FailedLinesError
+	for _, s := range r.subs {
+		if s.endpoint.config.plugin.Stdio == nil || s.rules().lossy {
+			continue
+		}
+		counters := s.consumer.Counters()
+		total.DeadLettered += counters.DeadLettered
+		total.Parked += counters.Parked
+		total.Lost += counters.Lost + s.consumer.Left()
+	}
+	if total == (FailedLinesError{}) {
+		return nil
+	}
+	return &total
 }

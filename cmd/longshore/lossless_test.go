@@ -167,3 +167,63 @@ subscriptions:
 		})
 	}
 }
+
+func TestLinesWithoutASubscriptionFailTheRunUnlessDiscardedByName(t *testing.T) {
+	t.Parallel()
+	const file = `%s
+endpoints:
+  lines: {transport: pipe, stdio: true, settings: {plain_output: true}}
+subscriptions:
+  - {from: lines, name: orders, forward: {to: lines, name: out}, exec: {command: [cat]}}
+  - {from: lines, name: refunds, forward: {to: lines, name: out}, exec: {command: [cat]}}
+`
+	const bad = "[INFO] started\n[1,2,3]\n[ OK ] mounted\n"
+	journal := func() string { return "journal: {path: " + t.TempDir() + "/journal.db}\n" }
+	for name, tt := range map[string]struct {
+		top      string
+		status   int
+		out, err string
+		letters  int
+	}{
+		"journal":      {journal(), 6, "x\n", "failed: 3 dead-lettered, 0 lost", 3},
+		"dead_letter":  {"defaults: {retry: local, dead_letter: {to: lines, name: dead}}", 6, bad + "x\n", "failed: 3 dead-lettered, 0 lost", 0},
+		"shell filter": {"", 6, "", "set plain_input", 0},
+		"drop":         {journal() + "defaults: {on_undecodable: drop}", 0, "x\n", "set plain_input", 0},
+		"lossy":        {"defaults: {lossy: true, retry: local}", 0, "x\n", "set plain_input", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := service(t, fmt.Sprintf(file, tt.top))
+			r := run(t, path, bad+"[orders] x\n")
+			if r.status != tt.status || r.out != tt.out || !strings.Contains(r.err, tt.err) {
+				t.Errorf("got status %d and %q, want %d, %q and %q:\n%s", r.status, r.out, tt.status, tt.out, tt.err, r.err)
+			}
+			if tt.letters == 0 {
+				return
+			}
+			letters := finish(t, command(t, "dlq", "export", path, "--all")).out
+			if strings.Count(letters, "\n") != tt.letters || !strings.Contains(letters, "[ OK ] mounted") {
+				t.Errorf("got these dead letters, want %d whole lines:\n%s", tt.letters, letters)
+			}
+		})
+	}
+}
+
+func TestLineThatUsesUpItsAttemptsFailsTheRun(t *testing.T) {
+	t.Parallel()
+	file := "journal: {path: " + t.TempDir() + `/journal.db}
+endpoints:
+  lines: {transport: pipe, stdio: true, settings: {plain_input: true}}
+subscriptions:
+  - from: lines
+    name: in
+    max_attempts: 2
+    backoff: {delays: [1ms]}
+    exec: {command: [sh, -c, 'read line; [ "$line" = "$LONGSHORE_ATTEMPT" ]']}
+`
+	for input, status := range map[string]int{"1\n2\n": 0, "1\n2\n3\n": 6} {
+		r := run(t, service(t, file), input)
+		if total := strings.Contains(r.err, "failed: 1 dead-lettered, 0 lost"); r.status != status || total != (status == 6) {
+			t.Errorf("%q: got status %d, want %d:\n%s", input, r.status, status, r.err)
+		}
+	}
+}

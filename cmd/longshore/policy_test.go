@@ -35,7 +35,7 @@ subscriptions:
     forward: {to: pipe, name: done}
 `
 	r := run(t, service(t, text), "[orders] 2\n[orders] 3\n[orders] 4\n[orders] 65\n[orders] 70\n[orders] 69\n")
-	if r.status != 0 {
+	if r.status != 6 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
 	for status, want := range map[string]struct {

@@ -64,7 +64,7 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
     max_attempts: 3
     dead_letter: {to: file, name: dead.orders, causes: true}
 `)
-	if r := run(t, worker, "[orders] one\n"); r.status != 0 {
+	if r := run(t, worker, "[orders] one\n"); r.status != 6 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
 	reader := service(t, endpoints+`
@@ -83,11 +83,11 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
 
 func TestSamplePipeServiceFileRuns(t *testing.T) {
 	r := run(t, "internal/config/testdata/good/pipe.yaml", "[orders] one\n[returns] two\nthree\n")
-	if r.status != 0 {
+	if r.status != 6 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
-	if got := payloadsByKey(t, r.out); len(got) != 1 || !slices.Equal(got["checked"], []string{"one", "three"}) {
-		t.Errorf("got %q, want the orders line and the line without a key, on checked", got)
+	if got := payloadsByKey(t, r.out); len(got["dead"]) != 1 || !slices.Equal(got["checked"], []string{"one", "three"}) {
+		t.Errorf("got %q, want the orders line and the line without a key on checked, and one dead letter", got)
 	}
 }
 
@@ -187,7 +187,7 @@ never) exit 1 ;;
 esac`
 	file := service(t, execService(script, "    max_attempts: 3\n"+dropBadInput))
 	r := run(t, file, "[orders] ack\n[orders] retry\n[orders] other\n[orders] drop\n[orders] dead\n[orders] never\n")
-	if r.status != 0 {
+	if r.status != 6 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
 	got := payloadsByKey(t, r.out)

@@ -32,7 +32,7 @@ endpoints:
     settings: {path: ~/a.ss, max_keys: "${env:LONGSHORE_TEST_KEYS:-2}", end_with_eos: yes, rotate: {bytes: 10MB, age: 1d}}
 subscriptions: [{<<: *split, name: a}, {<<: *split, name: b}, {<<: *split, name: c}]
 `), strings.Repeat("[a] x\n[b] x\n[c] x\n", 2))
-	if r.status != 0 || len(payloadsByKey(t, r.out)["dead"]) != 2 || !strings.Contains(r.err, "max_keys") {
+	if r.status != 6 || len(payloadsByKey(t, r.out)["dead"]) != 2 || !strings.Contains(r.err, "max_keys") {
 		t.Errorf("got %+v, want only the two messages of the third key dead-lettered", r)
 	}
 }

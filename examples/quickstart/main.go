@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command quickstart reads orders from standard input and prints the shipped ones. It keeps
-// waiting retries and dead letters in orders.db in the working directory.
+// waiting retries and dead letters in orders.db in the working directory. The sample input has
+// an order without an address, so this run ends with status 6:
 //
 //	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/quickstart < examples/quickstart/orders.txt
 package main

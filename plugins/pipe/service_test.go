@@ -31,9 +31,15 @@ type service struct {
 // newService returns a service with a subscription to the key "k", but no handler yet.
 func newService(t *testing.T, set settings.Settings) *service {
 	t.Helper()
+	return attach(t, servicetest.New(t), set)
+}
+
+// attach is like newService, for a given host.
+func attach(t *testing.T, h *servicetest.Service, set settings.Settings) *service {
+	t.Helper()
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
-	s := newServiceOn(t, set, inR, outW)
+	s := newServiceOn(t, h, set, inR, outW)
 	s.stdin = inW
 	s.CloseAtExit(inW)
 	s.collect(outR)
@@ -41,9 +47,9 @@ func newService(t *testing.T, set settings.Settings) *service {
 }
 
 // newServiceOn returns a service that reads from in and prints to out. It takes ownership of both.
-func newServiceOn(t *testing.T, set settings.Settings, in, out *os.File) *service {
+func newServiceOn(t *testing.T, h *servicetest.Service, set settings.Settings, in, out *os.File) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t), t: t}
+	s := &service{Service: h, t: t}
 	s.in = s.Endpoint("in", host.Plugin{
 		Name:  "pipe",
 		Path:  programtest.Path(t, "github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe"),

@@ -11,8 +11,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
@@ -73,10 +75,10 @@ func TestAttemptCountCrossesProcesses(t *testing.T) {
 	inR, inW := pipes(t)
 	midR, midW := pipes(t) // the first stage writes where the second one reads
 	outR, outW := pipes(t)
-	first := newServiceOn(t, settings.Settings{}, inR, midW)
+	first := newServiceOn(t, servicetest.New(t), settings.Settings{}, inR, midW)
 	first.stdin = inW
 	first.Handle(first.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(first.in.To("k")))
-	second := newServiceOn(t, settings.Settings{}, midR, outW)
+	second := newServiceOn(t, servicetest.New(t), settings.Settings{}, midR, outW)
 	second.collect(outR)
 	second.Handle(second.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(second.in.To("k")))
 	second.Launch()
@@ -137,4 +139,35 @@ func TestEveryMessageFails(t *testing.T) {
 	if n := s.Log.CountCode("L-CAP-RJ"); n != lines {
 		t.Errorf("%d lines of L-CAP-RJ", n)
 	}
+}
+
+// A pipe cannot redeliver a line that a handler leaves, and a dead letter can be refused.
+func TestLostLinesFailTheRun(t *testing.T) {
+	s := attach(t, servicetest.NewLossless(t), settings.Settings{PlainOutput: true})
+	s.Handle(s.key, func(m *host.Message[[]byte]) error {
+		if string(m.Value) == "left" {
+			return host.Leave()
+		}
+		return host.DeadLetter(nil)
+	}, host.DeadLetterTo(s.in.To("dead")))
+	s.Launch()
+	s.feed("left\nprinted\n" + string(envelope.Append(nil, nil, []byte("two\nlines"))) + "\n")
+	err := s.Wait()
+	got, _ := errors.AsType[*host.FailedLinesError](err)
+	if diff := cmp.Diff(&host.FailedLinesError{DeadLettered: 1, Lost: 2}, got); diff != "" {
+		t.Errorf("the host ended with %v: %s\n%s", err, diff, s.Log)
+	}
+	servicetest.Expect(t, "output", <-s.read, "printed")
+}
+
+func TestRetryThatPlainOutputCannotPrintBecomesADeadLetter(t *testing.T) {
+	s := attach(t, servicetest.NewLossless(t), settings.Settings{PlainOutput: true})
+	toOutput := func(core.Message, uint64) (core.Destination, error) { return s.in.To("again"), nil }
+	s.Handle(s.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.RetryToFunc(toOutput), host.DeadLetterTo(s.in.To("dead")))
+	s.Launch()
+	s.feed("x\n")
+	if err := s.Wait(); !errors.As(err, new(*host.FailedLinesError)) {
+		t.Errorf("the host ended with %v, want a FailedLinesError", err)
+	}
+	servicetest.Expect(t, "output", <-s.read, "x")
 }

@@ -49,6 +49,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		orders  = `printf '[orders] {"ID":1,"Address":"Pier 4"}\n[orders] {"ID":2}\n'`
 		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
 		dead    = "order has no address"
+		fails   = " 2>&1 && exit 1; true" // the dead letter fails the run
 	)
 	page := filetest.Text(t, "../../docs/reference/go-service.md")
 	program := filetest.Text(t, "../../examples/quickstart/main.go")
@@ -59,7 +60,7 @@ func TestEmbeddingGuide(t *testing.T) {
 
 	t.Run("go run finds the plugin", func(t *testing.T) {
 		t.Parallel()
-		run(t, newModule(t, program), orders+" | go run .", shipped)
+		run(t, newModule(t, program), orders+" | go run ."+fails, shipped)
 	})
 	t.Run("built directory runs after a move", func(t *testing.T) {
 		t.Parallel()
@@ -67,13 +68,13 @@ func TestEmbeddingGuide(t *testing.T) {
 		// -trimpath would compile every dependency a second time, so the exact command gets only a dry run.
 		run(t, dir, "export GOFLAGS=-n\n"+build)
 		build = strings.Replace(build, " -trimpath", "", 1)
-		run(t, dir, build+"mv dist moved\n"+orders+" | env -i moved/shop 2>&1", shipped, dead)
+		run(t, dir, build+"mv dist moved\n"+orders+" | env -i moved/shop"+fails, shipped, dead)
 	})
 	t.Run("one binary needs no plugin", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
-		run(t, dir, "go build\n"+orders+" | env -i ./shop 2>&1", shipped, dead)
-		run(t, dir, orders+" | go run . 2>&1", shipped, "plugin process started")
+		run(t, dir, "go build\n"+orders+" | env -i ./shop"+fails, shipped, dead)
+		run(t, dir, orders+" | go run ."+fails, shipped, "plugin process started")
 	})
 	t.Run("snippets compile", func(t *testing.T) {
 		t.Parallel()

@@ -56,6 +56,12 @@ var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
 // run runs a program in dir, with the named file as its standard input. It returns the output and the log.
 func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	t.Helper()
+	return runForStatus(t, 0, dir, input, args...)
+}
+
+// runForStatus is like run, for a program that must exit with the given status.
+func runForStatus(t *testing.T, status int, dir, input string, args ...string) (out, log string) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, args[0]), args[1:]...)
@@ -67,8 +73,8 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	}
 	var printed, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &printed, &errs
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s: %v:\n%s", strings.Join(args, " "), err, errs.String())
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != status {
+		t.Fatalf("%s: got %v, want status %d:\n%s", strings.Join(args, " "), err, status, errs.String())
 	}
 	return stamp.ReplaceAllString(printed.String(), "[TIME | "), errs.String()
 }
@@ -119,7 +125,7 @@ func TestServiceFileReferenceExampleRuns(t *testing.T) {
 	example := codeBlock.FindStringSubmatch(filetest.Text(t, "../../docs/reference/service-file.md"))[2]
 	filetest.Write(t, file, example)
 	dir := t.TempDir()
-	out, log := run(t, dir, "../../examples/quickstart/orders.txt", "longshore", "run", file)
+	out, log := runForStatus(t, 6, dir, "../../examples/quickstart/orders.txt", "longshore", "run", file)
 	dead, _ := run(t, dir, "", "longshore", "dlq", "export", file, "--all")
 	if strings.Count(out, "| shipped |") != 2 || strings.Count(dead, "\n") != 1 {
 		t.Errorf("got:\n%s%s\nwant two shipped orders and one dead letter:\n%s", out, dead, log)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestQuickstartProgram(t *testing.T) {
-	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "quickstart") // the program writes a journal to its directory
+	out, log := runForStatus(t, 6, t.TempDir(), "../../examples/quickstart/orders.txt", "quickstart") // the program writes a journal to its directory
 	compare(t, "quickstart", out, log)
 }
 

@@ -102,7 +102,7 @@ func TestInstallFromGit(t *testing.T) {
 		const run = `cd orders; go=$(command -v go); export PATH=/nonexistent; `
 		u.sh(run+`! "$go" run . 2>&1`, "run: "+fix)
 		u.sh("cd orders; " + fix)
-		u.sh(run+`"$go" run . < "$SRC/examples/quickstart/orders.txt"`, "| shipped | 1]")
+		u.sh(run+`! "$go" run . < "$SRC/examples/quickstart/orders.txt"`, "| shipped | 1]") // one order becomes a dead letter
 		// A built service must not compile code from its working directory.
 		u.sh(run+`"$go" build; ! ./orders 2>&1`, "run: longshore plugin install pipe")
 	})

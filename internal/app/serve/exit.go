@@ -16,7 +16,7 @@ const (
 	ExitStart           = 3 // startup failed before any message was delivered
 	ExitEndpoint        = 4 // an endpoint was lost permanently, such as a closed standard output
 	ExitShutdownTimeout = 5 // the shutdown timed out with work unfinished
-	ExitHandler         = 6 // a fail_fast outcome stopped the service
+	ExitHandler         = 6 // a fail_fast outcome stopped the service, or lines of standard input failed
 )
 
 // ErrShutdownTimeout means that an application's requests, setup or cleanup outlasted the shutdown timeout.
@@ -54,6 +54,8 @@ func ExitStatus(err error) int {
 		return ExitStart
 	case errors.Is(err, ErrShutdownTimeout):
 		return ExitShutdownTimeout
+	case errors.As(err, new(*host.FailedLinesError)):
+		return ExitHandler
 	}
 	return ExitInternal
 }

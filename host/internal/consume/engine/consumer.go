@@ -220,6 +220,13 @@ func (c *Consumer) Counters() settlement.Counters {
 	return counters
 }
 
+// Left returns how many deliveries were released to a source that cannot redeliver them.
+func (c *Consumer) Left() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.executor.Left()
+}
+
 // State returns a snapshot.
 func (c *Consumer) State() State {
 	c.mu.Lock()

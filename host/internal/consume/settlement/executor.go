@@ -308,6 +308,7 @@ type tally struct {
 	results   [ResultStale + 1]uint64
 	ended     uint64
 	lost      uint64
+	left      uint64
 	waiting   uint64
 	reporting int
 	waited    uint64
@@ -334,6 +335,10 @@ func (e *Executor) Counters() Counters {
 		Failed: source.Failed, Reports: source.Reports, Waited: t.waited, Moved: t.moved,
 	}
 }
+
+// Left returns how many deliveries were released to a source that cannot redeliver them. The caller
+// holds the lock.
+func (e *Executor) Left() uint64 { return e.tally.left }
 
 // SetMoving sets whether new deliveries are counted as stored by a move between brokers. The caller holds the lock.
 func (e *Executor) SetMoving(on bool) { e.tally.moving = on }

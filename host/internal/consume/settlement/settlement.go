@@ -529,6 +529,9 @@ func (x ending) finish() (reusable bool) {
 	}
 	s.recycleItem()
 	e.tally.add(result, isLost)
+	if result == ResultReleased && s.caps.Unsettled == core.UnsettledLost {
+		e.tally.left++
+	}
 	if s.moved && result == ResultRetried {
 		e.tally.moved++
 	}
