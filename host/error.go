@@ -134,6 +134,7 @@ type Abandoned struct {
 	Publishes    int      // unconfirmed messages from the endpoint's publishers
 	Hooks        int      // AfterSettle and OnFinalFailure calls that did not run or return
 	Unresponsive bool     // the plugin did not close in time; its last acks and publishes may not have arrived
+	Unflushed    string   // why confirmed publishes may be lost, and the fix; empty if the plugin flushed them
 }
 
 func (a *Abandoned) counts() string {
@@ -153,6 +154,9 @@ func (a *Abandoned) counts() string {
 	}
 	if a.Unresponsive {
 		parts = append(parts, "the plugin did not close in time")
+	}
+	if a.Unflushed != "" {
+		parts = append(parts, a.Unflushed)
 	}
 	return strings.Join(parts, ", ")
 }
@@ -175,7 +179,9 @@ func (e *AbandonedError) Error() string {
 			b.WriteString(" (" + strings.Join(s.Messages, ", ") + ")")
 		}
 	}
-	b.WriteString("; " + e.fix())
+	if fix := e.fix(); fix != "" {
+		b.WriteString("; " + fix)
+	}
 	return b.String()
 }
 
@@ -184,6 +190,7 @@ func (e *AbandonedError) fix() string {
 	for _, s := range e.Subscriptions {
 		all.Handlers += s.Handlers
 		all.Unresponsive = all.Unresponsive || s.Unresponsive
+		all.Unflushed += s.Unflushed
 		all.Copies += s.Copies
 		if s.Subscription == "" {
 			all.Lost += s.Lost
@@ -203,7 +210,7 @@ func (e *AbandonedError) fix() string {
 	switch {
 	case all.Copies > 0:
 		fixes = append(fixes, "raise the drain limit above the longest delay of copies that other processes consume, or "+addJournalHint)
-	case len(fixes) == 0 || all.Cancelled > 0:
+	case len(fixes) == 0 && all.Unflushed == "", all.Cancelled > 0: // Unflushed has its own fix
 		fixes = append(fixes, "raise the drain limit")
 	}
 	return strings.Join(fixes, "; ")

@@ -118,14 +118,14 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 		}
 	})
 	r.eachEndpoint(func(a *attachedEndpoint) []Finding {
-		if !a.supervisor.Close(drain) {
-			unfinished.addUnresponsive(a)
-		}
+		unfinished.addClose(a, a.supervisor.Close(drain))
 		return nil
 	})
-	r.durable.Close(ctx)
-	// Slow plugins may have used up ctx. Deregister with a new timeout, so that the other replicas
-	// need not wait for this one's lease to expire.
+	// Slow plugins may have used up ctx.
+	closing, cancelClose := context.WithTimeout(context.Background(), endpoint.CloseTimeout(drain))
+	defer cancelClose()
+	r.durable.Close(closing)
+	// Deregister with a new timeout, so that the other replicas need not wait for this one's lease to expire.
 	leaving, cancelLeave := context.WithTimeout(context.Background(), endpoint.CloseTimeout(drain))
 	defer cancelLeave()
 	r.durable.Leave(leaving)

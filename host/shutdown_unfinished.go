@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 )
@@ -82,10 +83,15 @@ func (w *unfinishedWork) addPublishes(a *attachedEndpoint, n int) {
 	w.entry(a.config.name, "").Publishes += n
 }
 
-func (w *unfinishedWork) addUnresponsive(a *attachedEndpoint) {
+// addClose adds an endpoint that did not close cleanly.
+func (w *unfinishedWork) addClose(a *attachedEndpoint, closed endpoint.CloseResult) {
+	if closed == (endpoint.CloseResult{}) {
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.entry(a.config.name, "").Unresponsive = true
+	e := w.entry(a.config.name, "")
+	e.Unresponsive, e.Unflushed = closed.Unresponsive, closed.Unflushed
 }
 
 // err returns an *AbandonedError, or nil if all work finished.

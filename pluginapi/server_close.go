@@ -5,6 +5,7 @@ package pluginapi
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -12,6 +13,10 @@ import (
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
+
+// ErrUnflushed is wrapped by an error from [Conn.Close] if confirmed publishes may not have
+// arrived. The host's shutdown then fails with the error's text, which should end with the fix.
+var ErrUnflushed = errors.New("confirmed messages may be lost")
 
 // defaultCloseTimeout applies when a Close request has no timeout.
 const defaultCloseTimeout = 10 * time.Second
@@ -40,13 +45,16 @@ func (s *server) Close(ctx context.Context, r *transportpb.CloseRequest) (*trans
 	}
 	defer close(state.done)
 	resume, err := s.runShutdown(closeCtx, true, closeGrace)
-	if err != nil {
+	var unflushed string
+	if errors.Is(err, ErrUnflushed) {
+		unflushed = strings.ToValidUTF8(truncate(err.Error(), maxFaultText), "?")
+	} else if err != nil {
 		return nil, err
 	}
 	if len(resume) > maxResumeBytes {
 		return nil, newFault(core.FaultTooLarge, "close: %d resume bytes, the limit is %d", len(resume), maxResumeBytes)
 	}
-	return &transportpb.CloseResponse{Resume: resume, Lost: s.supervision.lost.Total()}, nil
+	return &transportpb.CloseResponse{Resume: resume, Lost: s.supervision.lost.Total(), Unflushed: unflushed}, nil
 }
 
 // beginShutdown returns the shutdown state and reports whether this call created it. If
@@ -152,6 +160,9 @@ func (s *server) closeConn(ctx context.Context, conn Conn, grace time.Duration, 
 		done <- res
 	}()
 	interpret := func(res closeResult) ([]byte, error) {
+		if errors.Is(res.err, ErrUnflushed) {
+			return res.resume, res.err
+		}
 		if res.err != nil && ctx.Err() != nil && errors.Is(res.err, ctx.Err()) {
 			// Close timed out. Return the resume state anyway, because the next plugin
 			// process needs it to recover.

@@ -60,6 +60,7 @@ func (d *description) toProto() *transportpb.DescribeResponse {
 		Requests:           d.spec.Requests,
 		Seeks:              d.spec.Seeks,
 		LinkStates:         d.spec.LinkStates,
+		Lingers:            d.spec.Lingers,
 		OriginFormat:       d.spec.OriginFormat,
 		Env:                d.spec.Env,
 		CloudEventsPrefix:  d.spec.CloudEventsPrefix,

@@ -50,6 +50,9 @@ type Conn interface {
 	// resume state for the next plugin process. If ctx is done first, it must still
 	// return the state, with or without ctx.Err(). Close must not settle any other
 	// delivery. Use [HostGone] to find out whether the host requested the close.
+	//
+	// If confirmed publishes may be lost, return an error that wraps [ErrUnflushed].
+	// The host only logs other errors.
 	Close(ctx context.Context) (resume []byte, err error)
 }
 
@@ -167,6 +170,11 @@ type Spec struct {
 	Requests   bool // Conn is a Requester
 	Seeks      bool // Subscription is a Seeker
 	LinkStates bool // Conn is a LinkReporter
+
+	// Lingers says that Conn.Close waits for receivers to read confirmed publishes. After a
+	// confirmed publish, Close then gets the rest of the shutdown timeout, or 20 s without
+	// one. Otherwise it gets at most 5 s.
+	Lingers bool
 
 	ListsQueues   bool // Conn is a QueueLister
 	ChangesQueues bool // Conn is also a QueueChanger

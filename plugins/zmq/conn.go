@@ -5,6 +5,7 @@ package zmq
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -200,8 +201,8 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 	c.links.setCallback(report)
 }
 
-// Close stops reading, flushes queued messages until linger expires or ctx ends, and
-// closes all connections.
+// Close stops reading, flushes queued messages and closes all connections. A queue or
+// fan-out sender waits until ctx ends for its peers to read, and fails if they have not.
 func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.lifecycleMu.Lock()
 	defer c.lifecycleMu.Unlock()
@@ -212,10 +213,11 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	if s == nil {
 		return resume, nil
 	}
-	if err := s.close(ctx); err != nil {
+	err := s.close(ctx)
+	if err != nil && !errors.Is(err, pluginapi.ErrUnflushed) {
 		return resume, wrapFault("close endpoint "+c.endpoint.name, err)
 	}
-	return resume, nil
+	return resume, err
 }
 
 // linkReporter passes link states to a callback, one at a time and without holding a

@@ -39,10 +39,10 @@
 //
 // In the default framing, the name is UTF-8, and is "reply" for replies. The headers are UTF-8
 // lines of the form "name: value", joined by LF. CRLF and blank lines are accepted. Two frames are
-// read as a name and a payload, and one frame as a name.
+// read as a name and a payload.
 //
-// In the raw and topic framings, a message with the wrong number of frames is undecodable. Its dead
-// letter holds all the frames as a JSON array of base64 strings.
+// A message that does not fit the framing is undecodable. Its dead letter holds all the frames as a
+// JSON array of base64 strings. In the default framing, a single frame is kept as it is.
 //
 // Headers keep their case, order and repeats. RustStream lowercases the names and keeps the last
 // repeat. Invalid UTF-8 or a line without a colon makes a message undecodable. Publishing refuses
@@ -74,6 +74,9 @@
 // A queue message is confirmed when the operating system has all its bytes. A fan-out message is
 // confirmed when it is queued or dropped for each subscriber. A reply is confirmed when it is
 // queued, and refused if the queue is full.
+//
+// At shutdown, a queue or fan-out sender waits until its peers have read everything. Over TCP, it can
+// only tell that the peer's kernel has the bytes.
 //
 // A bound queue or fan-out can publish to its own subscription. Its retry copies stay in the
 // plugin, because on the socket they would deadlock behind new messages. They go ahead of those

@@ -93,6 +93,24 @@ func TestPlainPeers(t *testing.T) {
 	}
 }
 
+func TestDefaultFramingKeepsOtherShapesAsUndecodable(t *testing.T) {
+	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
+	zmqtest.Python(t, `
+s = ctx.socket(zmq.PUSH)
+s.connect(arg[0])
+s.send_json({"id": 7}, separators=(",", ":"))
+s.send_multipart([b"jobs", b"", b"a", b"b"])
+hear()
+`, b.address())
+	got := b.take(b.subscribe("jobs"), 2)
+	servicetest.Expect(t, "payloads", servicetest.Payloads(got), `{"id":7}`, `["am9icw==","","YQ==","Yg=="]`)
+	for _, d := range got {
+		if d.Undecodable == nil || !strings.Contains(d.Undecodable.Error(), "framing: raw") {
+			t.Errorf("%s: got %v, want a fault that names framing: raw", d.Message.Payload, d.Undecodable)
+		}
+	}
+}
+
 func TestMultipartHandlerRepliesWithFrames(t *testing.T) {
 	s := servicetest.New(t)
 	rpc := guideEndpoint(t, s, framed(settings.FramingMultipart, binds(settings.PatternRPC, anyPort)))

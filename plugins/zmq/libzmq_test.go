@@ -265,7 +265,7 @@ while True:
 		ended <- err
 	}()
 	waittest.Until(t, "the reply is logged", func() bool {
-		return len(b.log.Lines("level=WARN", "discarded an unreadable reply", "no correlation-id")) == 1
+		return len(b.log.Lines("level=WARN", "discarded an unreadable reply", "framing: raw")) == 1
 	})
 	if len(ended) > 0 {
 		t.Errorf("the request ended with %v, want it still waiting", <-ended)

@@ -304,10 +304,10 @@ func TestEmptyFramesAreHandled(t *testing.T) {
 		odd     [][]string
 		want    []string // the deliveries expected for the messages in odd; nil if they are dropped
 	}{
-		"queue":   {settings.PatternQueue, zmq4.Push, [][]string{{""}, {"", ""}, {"", "", "", ""}}, []string{" ", " ", " "}},
+		"queue":   {settings.PatternQueue, zmq4.Push, [][]string{{""}, {"", ""}, {"", "", "", ""}}, []string{"jobs ", " ", `jobs ["","","",""]`}},
 		"fan-out": {settings.PatternFanOut, zmq4.Pub, [][]string{{""}, {"", ""}}, nil},
-		"request": {settings.PatternRPC, zmq4.Dealer, [][]string{{""}, {"", ""}}, []string{" ", " "}},
-		"REQ":     {settings.PatternRPC, zmq4.Req, [][]string{{""}, {"", ""}, {"", "", ""}}, []string{" ", " ", " "}},
+		"request": {settings.PatternRPC, zmq4.Dealer, [][]string{{""}, {"", ""}}, []string{"jobs ", " "}},
+		"REQ":     {settings.PatternRPC, zmq4.Req, [][]string{{""}, {"", ""}, {"", "", ""}}, []string{"jobs ", "jobs ", " "}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reader := connect(t, binds(c.pattern, anyPort), reading("jobs"))

@@ -3,6 +3,8 @@
 package zmq_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -199,7 +201,11 @@ func TestMessagesRefusedByCloseAreNeverSent(t *testing.T) {
 	}
 	<-done // the kernel has accepted at least one message
 	done <- struct{}{}
-	sender.end() // close the sender before the peer has read anything
+	ctx, cancel := context.WithTimeout(sender.ctx, 300*time.Millisecond)
+	defer cancel()
+	if _, err := sender.conn.Close(ctx); !errors.Is(err, pluginapi.ErrUnflushed) { // the peer has read nothing
+		t.Errorf("Close returned %v, want ErrUnflushed", err)
+	}
 	for range n {
 		<-done
 	}

@@ -3,6 +3,7 @@
 package zmq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/intake"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sending"
@@ -66,6 +68,10 @@ func openSocket(ctx context.Context, e *endpoint, subName string, resume []byte,
 	}
 	if subName != "" {
 		c.Linger = max(c.Linger, minReceiverLinger)
+	}
+	c.AwaitRead = s.push != nil || s.pub != nil
+	if s.pub != nil {
+		c.MaxStall = max(c.Linger, sending.MaxStall)
 	}
 	var err error
 	if s.peers, err = peering.Start(ctx, c); err != nil {
@@ -214,9 +220,9 @@ func (s *socket) closeSubscription(ctx context.Context) error {
 	return s.close(ctx)
 }
 
-// close flushes queued messages until linger expires or ctx ends, closes all
-// connections and logs any losses. A second call waits for the first to finish. If the
-// second call's ctx ends, the first stops flushing.
+// close flushes queued messages, closes all connections and logs any losses. A second
+// call waits for the first to finish. If the second call's ctx ends, the first stops
+// flushing.
 func (s *socket) close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.peers.CancelLinger)()
 	s.closeOnce.Do(func() { s.closeErr = s.shutdown(ctx) })
@@ -224,8 +230,8 @@ func (s *socket) close(ctx context.Context) error {
 }
 
 func (s *socket) shutdown(ctx context.Context) error {
-	if s.subName == "" {
-		// A sender waits first for its backlog and then for the peers' queues. This
+	if s.dealer != nil {
+		// A requester waits first for its backlog and then for the peers' queues. This
 		// timer limits both waits together to the linger setting.
 		defer time.AfterFunc(time.Duration(s.endpoint.settings.Linger), s.peers.CancelLinger).Stop()
 	}
@@ -248,7 +254,18 @@ func (s *socket) shutdown(ctx context.Context) error {
 	}
 	s.logUnsent()
 	s.logRejected()
-	return err
+	return cmp.Or(s.reportUnflushed(), err)
+}
+
+// reportUnflushed logs and returns an error if peers had not read all their messages at shutdown.
+func (s *socket) reportUnflushed() error {
+	peers := s.peers.Unflushed()
+	if len(peers) == 0 {
+		return nil
+	}
+	const fix = "make the receivers read sooner, or raise the shutdown timeout"
+	s.endpoint.log.Warn("messages may be lost: receivers had not read them at shutdown", "address", s.address(), "peers", peers, "fix", fix)
+	return fmt.Errorf("%w: receivers on %s had not read them at shutdown; %s", pluginapi.ErrUnflushed, s.address(), fix)
 }
 
 // logRejected logs the totals of rejected and dropped connections, because the

@@ -4,8 +4,10 @@ package zmq_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -117,26 +119,49 @@ func TestShutdownWaitsLingerForAPeerToConnect(t *testing.T) {
 	}
 }
 
-func TestShutdownWaitsLingerForAPeerToRead(t *testing.T) {
-	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
-		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
-			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger}, pluginapi.Usage{}, kind)
-			b.publishAsync()
-			expectDuration(t, want, func() { b.end() })
+func TestShutdownWaitsUntilItsTimeoutForAQueueReceiverAndFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, pluginapi.Usage{}, zmq4.Pull)
+		b.publishAsync()
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		expectDuration(t, 19900*time.Millisecond, func() {
+			if _, err := b.conn.Close(ctx); !errors.Is(err, pluginapi.ErrUnflushed) {
+				t.Errorf("Close returned %v, want ErrUnflushed", err)
+			}
 		})
-	}
+		if len(b.log.Lines("WARN", "messages may be lost")) != 1 {
+			t.Errorf("logged %s", b.log)
+		}
+	})
 }
 
-func TestShutdownWaitsLingerOnlyOnceWhenTheSendQueueIsFull(t *testing.T) {
-	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
-		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
-			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger, SendQueue: 1}, pluginapi.Usage{}, kind)
-			for range 3 {
-				b.publishAsync()
+func TestShutdownGivesUpOnAStalledSubscriber(t *testing.T) {
+	wants := map[time.Duration]time.Duration{0: 5 * time.Second, 7 * time.Second: 7 * time.Second}
+	withDurations(t, "linger", wants, func(t *testing.T, linger core.Duration, want time.Duration) {
+		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternFanOut, Linger: linger}, pluginapi.Usage{}, zmq4.Sub)
+		b.publishAsync()
+		expectDuration(t, want, func() { b.end() })
+	})
+}
+
+func TestShutdownWaitsForASubscriberThatKeepsReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternFanOut}, pluginapi.Usage{}, zmq4.Sub)
+		const n = 4
+		for range n {
+			b.mustPublish(servicetest.Message("jobs", strings.Repeat("x", 512<<10)))
+		}
+		var closing sync.WaitGroup
+		defer closing.Wait()
+		closing.Go(func() { b.end() })
+		for i := range n {
+			time.Sleep(2 * time.Second)
+			if _, _, err := p.read(); err != nil {
+				t.Fatalf("message %d: %v", i, err)
 			}
-			expectDuration(t, want, func() { b.end() })
-		})
-	}
+		}
+	})
 }
 
 func TestShutdownWaitsLingerAndAtLeast200msForSendersToDisconnect(t *testing.T) {

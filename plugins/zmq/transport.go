@@ -47,6 +47,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		},
 		Requests:   true,
 		LinkStates: true,
+		Lingers:    true,
 		Tools:      &pluginapi.Tools{Watches: []pluginapi.Watch{{}}, Sockets: true},
 	}
 }

@@ -67,9 +67,12 @@ type Settings struct {
 	// connects. Default 5 s. The maximum is 10 s, which is how long the host waits for
 	// receipts at shutdown.
 	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected."`
-	// Linger is how long shutdown waits to flush queued messages. Default 1 s. A receiver waits as
-	// long for its senders to disconnect, but at least 200 ms.
-	Linger core.Duration `json:"linger,omitempty" default:"1s" min:"1ms" doc:"How long shutdown waits to flush queued messages."`
+	// Linger is how long shutdown waits for peers to disconnect, and to send replies and messages
+	// that have no peer yet. Default 1 s. A receiver waits at least 200 ms.
+	//
+	// A queue or fan-out sender first waits for its peers to read, until the shutdown timeout. It
+	// gives up on a fan-out subscriber that reads nothing for 5 s, or for Linger if that is longer.
+	Linger core.Duration `json:"linger,omitempty" default:"1s" min:"1ms" doc:"How long shutdown waits for peers to disconnect. A queue or fan-out sender first waits for them to read, until the shutdown timeout."`
 	// Heartbeat is the ping interval. A peer that is silent for three intervals is disconnected,
 	// unless it may still have messages to read. The default, 0, sends no pings. Peers' pings are
 	// always answered.

@@ -29,6 +29,8 @@ const (
 	connectGrace = 10 * time.Second
 	// drainLimit bounds shutdown when nobody reads the output.
 	drainLimit = 5 * time.Second
+	// lingerLimit replaces drainLimit after publishing, if the transport waits for its receivers to read.
+	lingerLimit = 20 * time.Second
 	// subscriberPoll is the pause between publishes while waiting for a ZeroMQ
 	// subscriber. It is short enough not to delay Ctrl-C noticeably.
 	subscriberPoll = 50 * time.Millisecond
@@ -45,6 +47,7 @@ type Client struct {
 	startErr error // the error from starting the plugin to read its description, if any
 
 	listsQueues bool
+	lingers     bool
 	inProcess   pluginapi.Transport // if set, this transport runs in place of the endpoint's plugin
 }
 
@@ -61,7 +64,7 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 		return nil, err
 	}
 	c.endpoint.Settings, c.tools = settings, d.GetTools()
-	c.listsQueues = d.GetListsQueues()
+	c.listsQueues, c.lingers = d.GetListsQueues(), d.GetLingers()
 	if len(options) > 0 {
 		c.options = settingvalue.Object(options)
 	}
@@ -89,7 +92,11 @@ type Sent struct {
 
 // Publish publishes m count times and stops at the first failure. key may be empty.
 func (c *Client) Publish(ctx context.Context, m core.Message, key string, count int) (sent Sent, err error) {
-	h, e := c.newHost(c.log)
+	limit := drainLimit
+	if c.lingers {
+		limit = lingerLimit
+	}
+	h, e := c.newHostWithin(c.log, limit)
 	publisher := host.To[core.Message](h, e.To(c.target.Name))
 	opts := append(c.sendOptions(), host.WithKey(key))
 	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
@@ -191,7 +198,12 @@ func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessa
 }
 
 func (c *Client) newHost(log *slog.Logger) (*host.Host, *host.Endpoint) {
-	opts := []host.Option{host.WithLogger(log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(drainLimit)}
+	return c.newHostWithin(log, drainLimit)
+}
+
+// newHostWithin is like newHost, but sets the shutdown timeout.
+func (c *Client) newHostWithin(log *slog.Logger, shutdown time.Duration) (*host.Host, *host.Endpoint) {
+	opts := []host.Option{host.WithLogger(log), host.WithConnectLimit(c.target.Timeout + connectGrace), host.WithDrainLimit(shutdown)}
 	if c.target.File != nil {
 		opts = append(opts, service.LockOption(c.target.File))
 	}

@@ -44,14 +44,15 @@ hear()
 		}
 	}
 	want := []string{
-		`one [] `, `jobs [a="1"] five`, ` [] `,
-		`jobs [] p1 invalid`, `jobs [] p2 invalid`, "j\uFFFDobs [] p3 invalid", `jobs [] good`,
+		` [] one invalid`, ` [] ["am9icw==","YTogMQ==","Zml2ZQ==","NA==","NQ=="] invalid`, ` []  invalid`,
+		`jobs [] ["am9icw==","YTogMQpubyBjb2xvbg==","cDE="] invalid`, `jobs [] ["am9icw==","YTog/w==","cDI="] invalid`,
+		"j\uFFFDobs" + ` [] ["av9vYnM=","","cDM="] invalid`, `jobs [] good`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	if c := b.in.Counters(); c.Undecodable != 3 || c.Messages != 7 {
-		t.Errorf("counted %+v, want 3 of 7 undecodable", c)
+	if c := b.in.Counters(); c.Undecodable != 6 || c.Messages != 7 {
+		t.Errorf("counted %+v, want 6 of 7 undecodable", c)
 	}
 }
 

@@ -71,9 +71,9 @@ func TestReplyToHeaderIdentifiesTheSender(t *testing.T) {
 	want := []string{
 		`sum [reply-to="zmq-reply:0001feff" a="1" b="2"] m1`,
 		`sum [reply-to="zmq-reply:0001feff"] m2`,
-		`sum [reply-to="zmq-reply:0001feff"] `,
-		`sum [reply-to="zmq-reply:0001feff"] m3`,
-		` [reply-to="zmq-reply:0001feff"] m4`,
+		` [reply-to="zmq-reply:0001feff"] sum`,
+		`sum [reply-to="zmq-reply:0001feff"] ["c3Vt","bm8gY29sb24=","bTM="]`,
+		` [reply-to="zmq-reply:0001feff"] ["","c3Vt","bTQ="]`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

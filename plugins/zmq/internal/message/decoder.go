@@ -17,7 +17,7 @@ import (
 // to use. A Decoder is not safe for concurrent use.
 type Decoder struct {
 	Framing Framing
-	Name    string // the name to give messages if the framing has no name frame
+	Name    string // the name to give messages that have no name frame
 
 	headerLists headerpool.Allocator
 	names       nameCache
@@ -32,13 +32,13 @@ type Memory = headerpool.Memory
 func (d *Decoder) Use(m *Memory) { d.headerLists.Use(m) }
 
 // Decode decodes one or more frames into m. In the default framing, they are name,
-// headers and payload. Two frames are read as name and payload, one as a name, and
-// frames after the third are ignored. Headers keep their case, order and repeats, and
-// the list has capacity for one more.
+// headers and payload. Two frames are read as name and payload. Headers keep their case,
+// order and repeats, and the list has capacity for one more.
 //
-// Decode returns a fault for a header line without a colon, a name or header frame that
-// is not UTF-8, a name longer than MaxName, or too many headers. m then has the
-// payload, no headers, and as much of the name as could be recovered.
+// Decode returns a fault for any other number of frames, a header line without a colon,
+// or a name or header frame that is not UTF-8. m's payload then holds all the frames.
+// A name longer than MaxName or too many headers is a fault too, and m has only the last
+// frame. After any fault, m has no headers.
 func (d *Decoder) Decode(frames [][]byte, m *core.Message) *core.Fault {
 	return d.decode(nil, frames, m)
 }
@@ -57,27 +57,47 @@ func (d *Decoder) decode(extra *core.Header, frames [][]byte, m *core.Message) *
 	}
 	var block []byte
 	switch len(frames) {
-	case 0:
-		return undecodable(m, "no frame")
-	case 1:
 	case 2:
 		m.Payload = frames[1]
-	default:
+	case 3:
 		block, m.Payload = frames[1], frames[2]
+	default:
+		m.Name = d.Name
+		return d.misframed(extra, frames, m, fmt.Sprintf("unexpected frame count %d", len(frames)))
 	}
 	if reason, code := checkName(frames[0]); reason != "" {
 		m.Name = strings.ToValidUTF8(string(frames[0][:min(len(frames[0]), truncatedNameLen)]), string(utf8.RuneError))
-		m.Headers = d.headersWithOnly(extra)
-		f := undecodable(m, reason)
-		f.Code = code
-		return f
+		if code == core.FaultTooLarge {
+			return d.tooLarge(extra, m, reason)
+		}
+		return d.misframed(extra, frames, m, reason)
 	}
 	m.Name = d.names.Intern(frames[0])
 	if len(block) == 0 {
 		m.Headers = d.headersWithOnly(extra)
 		return nil
 	}
-	return d.parseHeaders(extra, block, m)
+	return d.parseHeaders(extra, frames, m)
+}
+
+// misframed returns the fault for frames that do not fit the default framing. It puts them all in m's
+// payload, so that the dead letter keeps them. A single frame stays as it is, so that it can be replayed.
+func (d *Decoder) misframed(extra *core.Header, frames [][]byte, m *core.Message, reason string) *core.Fault {
+	m.Headers = d.headersWithOnly(extra)
+	if len(frames) == 1 {
+		m.Payload = frames[0]
+	} else {
+		m.Payload = formatFrames(frames)
+	}
+	return undecodable(m, reason+"; "+FramingFix)
+}
+
+// tooLarge returns the fault for a name or header frame that exceeds a limit.
+func (d *Decoder) tooLarge(extra *core.Header, m *core.Message, reason string) *core.Fault {
+	m.Headers = d.headersWithOnly(extra)
+	f := undecodable(m, reason)
+	f.Code = core.FaultTooLarge
+	return f
 }
 
 // truncatedNameLen is the number of bytes kept from an invalid name.
@@ -94,18 +114,15 @@ func checkName(name []byte) (reason string, code core.FaultCode) {
 	return "", 0
 }
 
-// parseHeaders parses the header frame into m.
-func (d *Decoder) parseHeaders(extra *core.Header, block []byte, m *core.Message) *core.Fault {
+// parseHeaders parses the second of three frames into m's headers.
+func (d *Decoder) parseHeaders(extra *core.Header, frames [][]byte, m *core.Message) *core.Fault {
+	block := frames[1]
 	if !utf8.Valid(block) {
-		m.Headers = d.headersWithOnly(extra)
-		return undecodable(m, "the header frame is not UTF-8")
+		return d.misframed(extra, frames, m, "the header frame is not UTF-8")
 	}
 	count, reason := countHeaders(block)
 	if reason != "" {
-		m.Headers = d.headersWithOnly(extra)
-		f := undecodable(m, reason)
-		f.Code = core.FaultTooLarge
-		return f
+		return d.tooLarge(extra, m, reason)
 	}
 	capacity := count + 1
 	if extra != nil {
@@ -123,8 +140,7 @@ func (d *Decoder) parseHeaders(extra *core.Header, block []byte, m *core.Message
 			if len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}
-			m.Headers = d.headersWithOnly(extra)
-			return undecodable(m, fmt.Sprintf("line %d of the header frame, %.60q, has no colon", number, line))
+			return d.misframed(extra, frames, m, fmt.Sprintf("line %d of the header frame, %.60q, has no colon", number, line))
 		}
 		if extra == nil || !strings.EqualFold(name, extra.Name) {
 			headers = append(headers, core.Header{Name: name, Value: value})

@@ -4,7 +4,9 @@ package message_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,17 +18,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// Decode accepts every message that RustStream's reader accepts. Headers keep their case and their order.
+// Decode accepts every message that RustStream's reader reads without loss. Headers keep their case and their order.
 func TestDecode(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte
 		want   core.Message
 	}{
-		"one frame":           {frames("jobs"), core.Message{Name: "jobs"}},
-		"one empty frame":     {frames(""), core.Message{}},
 		"two frames":          {frames("jobs", "p"), core.Message{Name: "jobs", Payload: []byte("p")}},
 		"three frames":        {frames("jobs", "a: b", "p"), core.Message{Name: "jobs", Headers: headers("a", "b"), Payload: []byte("p")}},
-		"five frames":         {frames("jobs", "", "p", "x", "y"), core.Message{Name: "jobs", Payload: []byte("p")}},
 		"empty headers":       {frames("jobs", "", "p"), core.Message{Name: "jobs", Payload: []byte("p")}},
 		"blank lines":         {frames("jobs", "\n\na: b\n\n\nc: d\n", "p"), core.Message{Name: "jobs", Headers: headers("a", "b", "c", "d"), Payload: []byte("p")}},
 		"blanks alone":        {frames("jobs", " \t\na: b\n ", "p"), core.Message{Name: "jobs", Headers: headers("a", "b"), Payload: []byte("p")}},
@@ -59,7 +58,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// An unreadable message yields a fault, along with as much of its name and payload as can be recovered.
+// An unreadable message yields a fault, and keeps all its frames unless it exceeds a limit.
 func TestDecodeUndecodable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte
@@ -67,16 +66,15 @@ func TestDecodeUndecodable(t *testing.T) {
 		reason string
 		code   core.FaultCode
 	}{
-		"line without a colon":   {frames("jobs", "a: b\nno colon\nc: d", "p"), core.Message{Name: "jobs", Payload: []byte("p")}, `line 2 of the header frame, "no colon", has no colon`, core.FaultInvalid},
-		"one line, no colon":     {frames("jobs", "x", "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "line 1", core.FaultInvalid},
-		"name of a REQ's frames": {frames("", "jobs", "a: b", "p"), core.Message{Payload: []byte("a: b")}, "has no colon", core.FaultInvalid},
-		"headers not UTF-8":      {frames("jobs", "a: \xff", "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "header frame is not UTF-8", core.FaultInvalid},
-		"name not UTF-8":         {frames("jo\xffbs", "a: b", "p"), core.Message{Name: "jo\ufffdbs", Payload: []byte("p")}, "name frame is not UTF-8", core.FaultInvalid},
-		"name alone, not UTF-8":  {frames("\xff"), core.Message{Name: "\ufffd"}, "name frame is not UTF-8", core.FaultInvalid},
-		"too many headers":       {frames("jobs", strings.Repeat("a:\n", message.MaxHeaders+1), "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "65537 headers, the limit is 65536", core.FaultTooLarge},
-		"blank lines alone":      {frames("jobs", strings.Repeat(" \n", 2*message.MaxHeaders+1)+"a: b", "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "131074 lines, the limit is 131072", core.FaultTooLarge},
-		"name too long":          {frames(strings.Repeat("\u00e9", message.MaxName/2)+"x", "", "p"), core.Message{Name: strings.Repeat("\u00e9", 128), Payload: []byte("p")}, "name frame has 65537 bytes, the limit is 65536", core.FaultTooLarge},
-		"no frame at all":        {nil, core.Message{}, "no frame", core.FaultInvalid},
+		"line without a colon": {frames("jobs", "a: b\nno colon\nc: d", "p"), core.Message{Name: "jobs", Payload: []byte(`["am9icw==","YTogYgpubyBjb2xvbgpjOiBk","cA=="]`)}, `line 2 of the header frame, "no colon", has no colon`, core.FaultInvalid},
+		"one line, no colon":   {frames("jobs", "x", "p"), core.Message{Name: "jobs", Payload: []byte(`["am9icw==","eA==","cA=="]`)}, "line 1", core.FaultInvalid},
+		"headers not UTF-8":    {frames("jobs", "a: \xff", "p"), core.Message{Name: "jobs", Payload: []byte(`["am9icw==","YTog/w==","cA=="]`)}, "header frame is not UTF-8", core.FaultInvalid},
+		"name not UTF-8":       {frames("jo\xffbs", "a: b", "p"), core.Message{Name: "jo\ufffdbs", Payload: []byte(`["am//YnM=","YTogYg==","cA=="]`)}, "name frame is not UTF-8", core.FaultInvalid},
+		"one frame":            {frames("\xff"), core.Message{Payload: []byte("\xff")}, "framing: raw", core.FaultInvalid},
+		"four frames":          {frames("jobs", "", "p", "x"), core.Message{Payload: []byte(`["am9icw==","","cA==","eA=="]`)}, "framing: raw", core.FaultInvalid},
+		"too many headers":     {frames("jobs", strings.Repeat("a:\n", message.MaxHeaders+1), "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "65537 headers, the limit is 65536", core.FaultTooLarge},
+		"blank lines alone":    {frames("jobs", strings.Repeat(" \n", 2*message.MaxHeaders+1)+"a: b", "p"), core.Message{Name: "jobs", Payload: []byte("p")}, "131074 lines, the limit is 131072", core.FaultTooLarge},
+		"name too long":        {frames(strings.Repeat("\u00e9", message.MaxName/2)+"x", "", "p"), core.Message{Name: strings.Repeat("\u00e9", 128), Payload: []byte("p")}, "name frame has 65537 bytes, the limit is 65536", core.FaultTooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var d message.Decoder
@@ -90,7 +88,7 @@ func TestDecodeUndecodable(t *testing.T) {
 			}
 			first := core.Header{Name: "reply-to", Value: []byte("r")}
 			d.DecodeWith(first, tt.frames, &m)
-			if diff := cmp.Diff(core.Headers{first}, m.Headers, cmpopts.EquateEmpty()); diff != "" && tt.frames != nil {
+			if diff := cmp.Diff(core.Headers{first}, m.Headers, cmpopts.EquateEmpty()); diff != "" {
 				t.Error(diff)
 			}
 		})
@@ -246,7 +244,11 @@ func FuzzDecode(f *testing.F) {
 		}
 		var got core.Message
 		if fault := d.Decode(frames(name, block, string(payload)), &got); fault != nil {
-			if fault.Message == "" || !bytes.Equal(got.Payload, payload) {
+			var kept [][]byte
+			if fault.Code == core.FaultTooLarge {
+				return
+			}
+			if err := json.Unmarshal(got.Payload, &kept); err != nil || !slices.EqualFunc(kept, frames(name, block, string(payload)), bytes.Equal) {
 				t.Errorf("%v with the payload %q", fault, got.Payload)
 			}
 			return

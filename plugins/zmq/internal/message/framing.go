@@ -25,7 +25,7 @@ const (
 )
 
 // FramingFix is the advice for a message that does not fit the framing.
-const FramingFix = "set framing to match the peer: raw (payload), topic (topic, payload), headers (name, headers, payload) or multipart (any frames)"
+const FramingFix = "set framing to match the peer, as in framing: raw (payload), topic (topic, payload), headers (name, headers, payload) or multipart (any frames)"
 
 // ReplyName is the name of every reply, as in RustStream.
 const ReplyName = "reply"

@@ -31,6 +31,13 @@ type Config struct {
 	Linger           time.Duration    // how long Close waits for queues to drain and peers to disconnect
 	Heartbeat        time.Duration    // PING interval, or 0 for none; a peer is closed after three silent intervals
 
+	// AwaitRead makes Close wait until its context ends for each peer to read its messages.
+	// Linger starts after that. See [Peering.Unflushed].
+	AwaitRead bool
+	// MaxStall, if positive, makes peers optional for AwaitRead. Close then gives up on a peer
+	// that reads nothing for so long, and reports neither that peer nor one that disconnects.
+	MaxStall time.Duration
+
 	Log *slog.Logger // nil disables logging
 
 	// Dial opens a connection. If nil, a real socket is used. Tests set it to run on a

@@ -35,9 +35,10 @@ type Peering struct {
 	wake          chan struct{} // wakes the watcher
 	goroutines    sync.WaitGroup
 
-	mu      sync.Mutex
-	peers   map[*Peer]struct{}
-	closing bool
+	mu        sync.Mutex
+	peers     map[*Peer]struct{}
+	closing   bool
+	unflushed []string
 
 	closeOnce sync.Once
 	closed    chan struct{} // closed when all goroutines have exited

@@ -9,9 +9,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
-// stallTimeout is how long a subscriber may accept no bytes before the publisher stops
-// waiting for it. It is longer than scheduling delays on a busy machine, but short
-// compared with a publisher's other waits.
+// MaxStall is how long a subscriber may accept no bytes before the publisher stops waiting
+// for it, if the wait delays no other subscriber. Even a steady reader pauses for seconds:
+// libzmq reads its socket again only after its application has taken 500 messages.
+const MaxStall = 5 * time.Second
+
+// stallTimeout replaces MaxStall while the wait may delay other subscribers. It is longer
+// than scheduling delays on a busy machine, but short compared with a publisher's other waits.
 //
 // It is also each subscriber's delay budget. A subscriber that is reading but has a
 // full queue may delay messages for this long in total while others have room. Each
@@ -41,13 +45,13 @@ func (c *pacing) tickInterval() time.Duration { return c.stallTimeout / 20 }
 // process writes nothing, so that time does not count against subscribers.
 func (c *pacing) pausedFor(gap time.Duration) time.Duration { return max(0, gap-2*c.tickInterval()) }
 
-// readerState classifies a subscriber whose queue is more than half full. The publisher waits for such a
-// subscriber only if it is neither stalled nor slow.
+// readerState classifies a subscriber whose queue is more than half full. The publisher never waits for
+// a stalled subscriber, and waits for a slow one only if that delays no other.
 type readerState int
 
 const (
 	reading readerState = iota
-	stalled             // the subscriber accepted no bytes for stallTimeout, and none since
+	stalled             // the subscriber accepted no bytes for MaxStall or stallTimeout, and none since
 	slow                // the subscriber delayed the others for too long, and has not caught up yet
 )
 
@@ -99,7 +103,7 @@ func (p *subscriberProgress) recordPush(size int) {
 // more than half full, m waits as long as any of those subscribers is reading.
 func (p *Pub) canSend(m *core.Message) bool {
 	size, topic := p.config.Framing.Size(m, m.Name), p.config.Framing.FirstFrame(m)
-	anyUnderHalf, anyReading := false, false
+	anyUnderHalf, anyReading, anySlow := false, false, false
 	p.fullSubscribers = p.fullSubscribers[:0]
 	for _, s := range p.subscribers {
 		if !s.filter.matches(topic) {
@@ -116,7 +120,9 @@ func (p *Pub) canSend(m *core.Message) bool {
 			if s.progress.state != slow || !p.backlogOverdue(time.Now()) {
 				s.progress.state = reading
 			}
-		case level == sendqueue.Ended || !s.progress.isReading(written):
+		case level == sendqueue.Ended:
+		case !s.progress.isReading(written):
+			anySlow = anySlow || s.progress.state == slow
 		default:
 			anyReading = true
 			if level == sendqueue.Full {
@@ -126,7 +132,7 @@ func (p *Pub) canSend(m *core.Message) bool {
 		}
 	}
 	if !anyUnderHalf {
-		return !anyReading
+		return !anyReading && (!anySlow || p.delaysOtherTopics(topic))
 	}
 	return !p.shouldWaitForFull()
 }
@@ -194,17 +200,19 @@ func (p *Pub) checkProgress(now time.Time) {
 	if pause >= p.pacing.stallTimeout/2 {
 		p.pacing.resumedAt = now
 	}
-	overdue := p.backlogOverdue(now)
+	overdue, delaysOthers := p.backlogOverdue(now), p.delaysOtherTopics(topic)
 	for _, s := range p.subscribers {
 		if n, _ := s.peer.Out.Depth(); n == 0 {
 			continue
 		}
 		stalledFor := s.progress.updateStallTime(s.peer.Out.Progress(), p.pacing.round, now, pause)
-		if s.progress.state != reading {
-			continue
+		limit := max(MaxStall, p.pacing.stallTimeout)
+		if delaysOthers && s.progress.state == reading {
+			limit = p.pacing.stallTimeout
 		}
 		switch {
-		case stalledFor >= p.pacing.stallTimeout:
+		case s.progress.state == stalled:
+		case stalledFor >= limit:
 			s.progress.state, s.progress.writtenAtStall = stalled, s.peer.Out.Written()
 		case overdue && s.filter.matches(topic):
 			s.progress.state = slow
@@ -220,7 +228,7 @@ func (p *Pub) backlogOverdue(now time.Time) bool {
 	}
 	first := p.backlog.peek()
 	waited := min(now.Sub(first.queuedAt), now.Sub(p.pacing.resumedAt))
-	return waited >= p.pacing.maxAge && p.hasOtherSubscribers(p.config.Framing.FirstFrame(&first.message))
+	return waited >= p.pacing.maxAge && p.delaysOtherTopics(p.config.Framing.FirstFrame(&first.message))
 }
 
 // updateStallTime records the queue's progress and returns how long it has been unchanged
@@ -235,11 +243,14 @@ func (p *subscriberProgress) updateStallTime(progress int64, round uint64, now t
 	return now.Sub(p.progressAt)
 }
 
-// hasOtherSubscribers reports whether any subscriber has subscribed only to other
-// topics than the given one. p.mu must be held.
-func (p *Pub) hasOtherSubscribers(topic string) bool {
+// delaysOtherTopics reports whether holding back a message of the given topic may delay a
+// subscriber of other topics. One whose own queue is over half full is not delayed. p.mu must be held.
+func (p *Pub) delaysOtherTopics(topic string) bool {
 	for _, s := range p.subscribers {
-		if s.subscribed && !s.filter.matches(topic) {
+		if !s.subscribed || s.filter.matches(topic) {
+			continue
+		}
+		if level, _ := s.level(0); level == sendqueue.UnderHalf {
 			return true
 		}
 	}

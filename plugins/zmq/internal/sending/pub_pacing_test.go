@@ -119,8 +119,12 @@ func TestPubBurst(t *testing.T) {
 				for range subscribers {
 					got = append(got, attach(t, pub, "reader", row.limits, "").countInOrder(row.n, 0))
 				}
+				start := time.Now()
 				if w := burst(pub, "events", row.n, row.size); w.confirmed != row.n || w.unrouted > 0 {
 					t.Errorf("%d confirmed, %d of them unrouted", w.confirmed, w.unrouted)
+				}
+				if d := time.Since(start); d > stallTimeout {
+					t.Errorf("the stalled subscriber delayed the others by %v", d)
 				}
 				for i, c := range got {
 					if n := <-c; n != row.n {
@@ -142,8 +146,8 @@ func TestPubWaitsOnceForAStalledSubscriber(t *testing.T) {
 		const n, size = 3000, 1024 // three times as many messages as the subscriber's queue holds
 		start := time.Now()
 		burst(pub, "events", n, size)
-		if d := time.Since(start); d < stallTimeout || d > 2*stallTimeout {
-			t.Errorf("%d messages took %v, want one wait of %v", n, d, stallTimeout)
+		if d := time.Since(start); d < MaxStall || d > MaxStall+stallTimeout {
+			t.Errorf("%d messages took %v, want one wait of %v", n, d, MaxStall)
 		}
 		first, _ := pub.Totals()
 		if first == 0 {
@@ -166,6 +170,67 @@ func TestPubWaitsOnceForAStalledSubscriber(t *testing.T) {
 		burst(pub, "events", n, size)
 		if third, _ := pub.Totals(); third != second {
 			t.Errorf("the subscriber is reading, but %d messages were dropped", third-second)
+		}
+		pub.Close(t.Context())
+	})
+}
+
+// A subscriber that pauses between reads misses nothing, as long as no other subscriber could read meanwhile.
+func TestPubWaitsForSecondsWhileEverySubscriberIsFull(t *testing.T) {
+	limits := sendqueue.Limits{Messages: 4}
+	const n, size = 30, 256 << 10
+	for name, prepare := range map[string]func(*testing.T, *Pub){
+		"alone":                func(*testing.T, *Pub) {},
+		"beside a stalled one": func(t *testing.T, pub *Pub) { attach(t, pub, "stopped", limits, "events") },
+		"beside a stalled one of another topic": func(t *testing.T, pub *Pub) {
+			attach(t, pub, "stopped", limits, "other")
+			burst(pub, "other", n, size)
+		},
+		"after it was slower than one that has left": func(_ *testing.T, pub *Pub) {
+			burst(pub, "events", limits.Messages/2, size)
+			pub.mu.Lock()
+			defer pub.mu.Unlock()
+			pub.subscribers[0].progress.state = slow
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				pub := NewPub(Config{})
+				sub := attach(t, pub, "steady", limits, "events")
+				steady := pub.subscribers[0]
+				prepare(t, pub)
+				reading := make(chan struct{})
+				go func() {
+					defer close(reading)
+					defer sub.conn.Reader().Close()
+					for {
+						time.Sleep(2 * time.Second)
+						if _, err := sub.next(); err != nil {
+							return
+						}
+					}
+				}()
+				burst(pub, "events", n, size)
+				pub.Close(t.Context())
+				if steady.dropped > 0 {
+					t.Errorf("%d of %d were dropped", steady.dropped, n)
+				}
+				detach(pub)
+				<-reading
+			})
+		})
+	}
+}
+
+func TestStalledSubscriberDelaysOtherTopicsOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pub := NewPub(Config{})
+		attach(t, pub, "stopped", sendqueue.Limits{}, "events")
+		attach(t, pub, "other", sendqueue.Limits{}, "other")
+		start := time.Now()
+		burst(pub, "events", 3000, 1024)
+		if d := time.Since(start); d > 2*stallTimeout {
+			t.Errorf("the burst took %v, want one wait of %v", d, stallTimeout)
 		}
 		pub.Close(t.Context())
 	})

@@ -44,6 +44,48 @@ func (q *Queue) Drain(ctx context.Context) {
 	}
 }
 
+// readPoll is the pause between checks for unread bytes. No event reports that a peer has read.
+const readPoll = 10 * time.Millisecond
+
+// ErrStalled is the error of AwaitRead for a peer that has stopped reading.
+var ErrStalled = errors.New("the peer has stopped reading")
+
+// AwaitRead calls CloseWrite and waits until Unread is false or the queue is aborted. It fails if
+// ctx ends first. If maxStall is positive, it returns ErrStalled after that long without progress.
+func (q *Queue) AwaitRead(ctx context.Context, maxStall time.Duration) error {
+	q.CloseWrite()
+	poll := time.NewTicker(readPoll)
+	defer poll.Stop()
+	progress, progressAt := q.Progress(), time.Now()
+	for q.Unread() {
+		if latest := q.Progress(); latest != progress {
+			progress, progressAt = latest, time.Now()
+		}
+		if maxStall > 0 && time.Since(progressAt) >= maxStall {
+			return ErrStalled
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+		case <-q.aborted:
+			return nil
+		}
+	}
+	return nil
+}
+
+// Unread reports whether closing the connection could lose messages, because they are still in the
+// queue or in the kernel's send buffer. A busy libzmq peer discards the unread bytes of a closed ipc
+// connection, and the kernel soon gives up on those of a closed TCP connection.
+func (q *Queue) Unread() bool {
+	const fin = 1 // TCP counts a half-close as one byte
+	queued, _ := q.Depth()
+	return queued > 0 || q.Written() > 0 && q.unacked() > fin
+}
+
 // Err returns the write error or Abort cause that ended the queue, or nil.
 func (q *Queue) Err() error {
 	q.mu.Lock()
@@ -182,11 +224,16 @@ func (q *Queue) DropShared() int {
 // Progress returns a number that changes whenever the peer, or its kernel, accepts more
 // bytes.
 func (q *Queue) Progress() int64 {
-	unacked := 0
-	if q.raw != nil {
-		_ = q.raw.Control(func(fd uintptr) { unacked = unackedBytes(int(fd)) }) // fails only if the connection is closed
-	}
+	unacked := q.unacked()
 	return int64(q.Written()) - int64(unacked)
+}
+
+// unacked returns how many bytes wait in the kernel's send buffer, or 0 if that is unknown.
+func (q *Queue) unacked() (n int) {
+	if q.raw != nil {
+		_ = q.raw.Control(func(fd uintptr) { n = unackedBytes(int(fd)) }) // fails only if the connection is closed
+	}
+	return n
 }
 
 // Written returns the total number of message bytes written.
