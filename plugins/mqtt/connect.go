@@ -107,7 +107,7 @@ func (e *endpoint) session(name string) session.Config {
 		},
 		Intake: intake.Config{
 			Log: e.log, Lost: e.lost, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
-			QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes,
+			QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes, AcceptsLoss: e.acceptsLoss(),
 		},
 		Outbox: outbox.Config{
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,

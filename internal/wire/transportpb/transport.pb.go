@@ -1824,6 +1824,10 @@ type DescribeResponse struct {
 	ListsQueues bool `protobuf:"varint,17,opt,name=lists_queues,json=listsQueues,proto3" json:"lists_queues,omitempty"`
 	// ChangeQueued is supported too.
 	ChangesQueues bool `protobuf:"varint,18,opt,name=changes_queues,json=changesQueues,proto3" json:"changes_queues,omitempty"`
+	// Close waits for receivers to read confirmed publishes. After a confirmed
+	// publish, its limit is the rest of the shutdown timeout, or 20 s without one.
+	// Other plugins get at most 5 s.
+	Lingers       bool `protobuf:"varint,19,opt,name=lingers,proto3" json:"lingers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1980,6 +1984,13 @@ func (x *DescribeResponse) GetListsQueues() bool {
 func (x *DescribeResponse) GetChangesQueues() bool {
 	if x != nil {
 		return x.ChangesQueues
+	}
+	return false
+}
+
+func (x *DescribeResponse) GetLingers() bool {
+	if x != nil {
+		return x.Lingers
 	}
 	return false
 }
@@ -5982,7 +5993,10 @@ type CloseResponse struct {
 	// Resume state for the next generation.
 	Resume []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
 	// The final value of SuperviseResponse.lost.
-	Lost          uint64 `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost uint64 `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	// If not empty, confirmed publishes may be lost, and the host's shutdown fails
+	// with this text. It gives the cause and ends with the fix.
+	Unflushed     string `protobuf:"bytes,3,opt,name=unflushed,proto3" json:"unflushed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6029,6 +6043,13 @@ func (x *CloseResponse) GetLost() uint64 {
 		return x.Lost
 	}
 	return 0
+}
+
+func (x *CloseResponse) GetUnflushed() string {
+	if x != nil {
+		return x.Unflushed
+	}
+	return ""
 }
 
 // SuperviseRequest is a host message on the Supervise stream.
@@ -6536,7 +6557,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"retryAfter\x12D\n" +
 	"\vdiagnostics\x18\x05 \x03(\v2\".longshore.transport.v1.DiagnosticR\vdiagnostics\"%\n" +
 	"\x0fDescribeRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"\xfd\x05\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\x97\x06\n" +
 	"\x10DescribeResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12=\n" +
@@ -6560,7 +6581,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x13cloud_events_prefix\x18\x0f \x01(\tH\x00R\x11cloudEventsPrefix\x88\x01\x01\x123\n" +
 	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05tools\x12!\n" +
 	"\flists_queues\x18\x11 \x01(\bR\vlistsQueues\x12%\n" +
-	"\x0echanges_queues\x18\x12 \x01(\bR\rchangesQueuesB\x16\n" +
+	"\x0echanges_queues\x18\x12 \x01(\bR\rchangesQueues\x12\x18\n" +
+	"\alingers\x18\x13 \x01(\bR\alingersB\x16\n" +
 	"\x14_cloud_events_prefix\"\xa9\x02\n" +
 	"\x05Tools\x12\x1a\n" +
 	"\bidentity\x18\x01 \x03(\tR\bidentity\x12\x18\n" +
@@ -6843,10 +6865,11 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\alast_id\x18\x01 \x01(\x04R\x06lastId\"\x18\n" +
 	"\x16AbortPublishesResponse\"$\n" +
 	"\fCloseRequest\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x03R\x05limit\";\n" +
+	"\x05limit\x18\x01 \x01(\x03R\x05limit\"Y\n" +
 	"\rCloseResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x12\n" +
-	"\x04lost\x18\x02 \x01(\x04R\x04lost\"O\n" +
+	"\x04lost\x18\x02 \x01(\x04R\x04lost\x12\x1c\n" +
+	"\tunflushed\x18\x03 \x01(\tR\tunflushed\"O\n" +
 	"\x10SuperviseRequest\x12\x14\n" +
 	"\x04beat\x18\x01 \x01(\x04H\x00R\x04beat\x12\x1d\n" +
 	"\tlog_level\x18\x02 \x01(\tH\x00R\blogLevelB\x06\n" +

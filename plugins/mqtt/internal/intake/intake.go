@@ -44,6 +44,9 @@ type Config struct {
 	Instance       carry.Instance
 	ReceiveMaximum int
 	OrderedAcks    bool // hold each ack until all earlier messages are acked
+	// AcceptsLoss means that the user has chosen to lose the messages that are unread at shutdown. They
+	// are logged, but not added to Lost, which would fail the shutdown.
+	AcceptsLoss bool
 	// QoS0Messages and QoS0Bytes limit the queued messages that need no ack.
 	QoS0Messages int
 	QoS0Bytes    int64
@@ -104,7 +107,7 @@ func (in *Intake) unlock() {
 	l, flush, records := in.live, in.unflushed, in.warnings.take()
 	discarded := in.discarded
 	in.unflushed, in.discarded = false, nil
-	in.c.Lost.Add(in.warnings.takeLost())
+	in.c.Lost.Add(in.warnings.takeLost(!in.c.AcceptsLoss))
 	in.mu.Unlock()
 	if flush && l != nil {
 		l.Flush()

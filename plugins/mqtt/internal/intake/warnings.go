@@ -84,9 +84,12 @@ func (w *warnings) take() []record {
 }
 
 // takeLost returns how many messages were discarded since the last call.
-func (w *warnings) takeLost() int {
+func (w *warnings) takeLost(withUnread bool) int {
 	before, e := w.lost, &w.events
-	w.lost = e[dropped].total + e[unmatched].total + e[expired].total + w.unread
+	w.lost = e[dropped].total + e[unmatched].total + e[expired].total
+	if withUnread {
+		w.lost += w.unread
+	}
 	return int(w.lost - before)
 }
 
