@@ -4,6 +4,7 @@ package publishing_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -494,6 +495,31 @@ func TestHandlerThatPublishesToAFullChosenTopicRunsOnlyUpToItsAttemptLimit(t *te
 		f.Send("0:bc")
 		f.After(10 * time.Minute)
 		f.Expect("2 0 1", len(f.published("b")), f.Health().Waiting, len(f.DeadLetters()))
+	})
+}
+
+// The handler's source would drop messages while it waits for the reconnect. Other callers lose nothing by waiting.
+func TestOnlyAHandlerThatCannotWaitIsToldAtOnceThatALinkIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := rig.NewLocal(t, hosttest.Stream(), true), memtest.Broker(t)
+		r.Service = rig.NewLosslessService(host.WithJournal(r.Store.J))
+		source := r.Broker.Plugin(r.Source)
+		source.InProcess = dropping{source.InProcess}
+		shipped := host.To[[]byte](r.Host, rig.AttachMemory(r.Host, "out", out, settings.Settings{}).To("shipped"))
+		host.Handle(r.Endpoint("in", source, nil).Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
+			_, err := shipped.Publish(ctx, m.Value)
+			if !errors.Is(err, host.ErrEndpointDown) {
+				t.Errorf("the handler got %v, want ErrEndpointDown", err)
+			}
+			return err
+		})
+		r.Serve(t)
+		out.Down()
+		r.After(2 * time.Second)
+		r.Send("a", "b")
+		r.After(time.Second)
+		_, err := shipped.Publish(t.Context(), []byte("c"))
+		r.Expect("2 false", r.Health().Waiting, errors.Is(err, host.ErrEndpointDown))
 	})
 }
 

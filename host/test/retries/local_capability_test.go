@@ -4,6 +4,7 @@ package retries_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,37 @@ func TestOvercountedMessageStillReachesAHandlerWithoutAJournal(t *testing.T) {
 				if dead := b.Published("dead"); handled != tt.handled || (len(dead) == 0) != tt.handled {
 					t.Errorf("got handled %v and dead letters %v, want handled %v", handled, dead, tt.handled)
 				}
+			})
+		})
+	}
+}
+
+// Each crash of a host, like each TakeBack, uses one delivery of every message in its window.
+func TestMessageNearTheDeliveryLimitIsStoredOnArrivalWhileHandlersHang(t *testing.T) {
+	for name, rules := range map[string][]host.Rule{
+		"one worker": nil,
+		"KeepOrder":  {host.ByKey(), host.KeepOrder()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, release := rig.NewLocal(t, hosttest.RabbitMQ(), true), make(chan struct{})
+				r.Lossless = true
+				r.Start(func(context.Context, *rig.RawMessage) error {
+					<-release
+					return nil
+				}, rules...)
+				r.Send("a1", "a2", "b1", "a3")
+				for range r.Source.MaxDeliveries + 5 {
+					r.Broker.TakeBack("orders")
+					r.After(time.Second)
+				}
+				close(release)
+				var handled []string
+				for _, run := range r.After(time.Minute) {
+					handled = append(handled, run[:2])
+				}
+				handled = slices.DeleteFunc(handled, func(payload string) bool { return payload == "b1" })
+				r.Expect("[a1 a2 a3] 4", handled, r.Acked())
 			})
 		})
 	}

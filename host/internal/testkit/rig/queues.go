@@ -41,6 +41,7 @@ type Queues struct {
 	Settled      func(m core.Message, v pluginapi.Verdict)     // called for each verdict
 	SilentUntil  map[string]time.Time                          // withholds a destination's receipts until this time
 	NeverRestart bool
+	Drains       bool                                // a shutdown delivers the queued messages; see pluginapi.Drainer
 	Latency      time.Duration                       // delays each receipt
 	Reports      []byte                              // resume data that each connection reports
 	Listens      func() []string                     // returns the connection's listen addresses; may be nil
@@ -301,6 +302,9 @@ func (c *QueueConn) Subscribe(ctx context.Context, r pluginapi.Registration) (pl
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.subs = append(c.subs, s)
+	if c.Q.Drains {
+		return drainingSub{s}, nil
+	}
 	return s, nil
 }
 

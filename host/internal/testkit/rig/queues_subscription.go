@@ -24,6 +24,11 @@ type QueueSub struct {
 	receipts
 }
 
+type drainingSub struct{ *QueueSub }
+
+// Drain ends the subscription once its queue is empty.
+func (s drainingSub) Drain() { s.q.End(s.name) }
+
 func (s *QueueSub) Profiles() []core.Capabilities {
 	if s.q.Narrowed != nil {
 		return s.q.Narrowed(s.name)

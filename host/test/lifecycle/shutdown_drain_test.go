@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lifecycle_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+)
+
+// socket runs hosts, one after another, on a source without acks. Its messages are numbers with one-letter keys.
+type socket struct {
+	*rig.Service
+	t       *testing.T
+	queues  *rig.Queues
+	journal host.Journal // nil for none
+	orders  *host.Subscription
+	sent    []string
+
+	mu      sync.Mutex
+	handled []string
+}
+
+func newSocket(t *testing.T) *socket { return &socket{t: t, journal: rig.OpenSQLite(t)} }
+
+// start runs a host with the default options. A message counts as handled once work has returned nil for it.
+func (s *socket) start(work func(context.Context, string) error, rules ...host.Rule) {
+	s.queues = rig.NewQueues()
+	s.queues.Source, s.queues.Drains = hosttest.Stream(), true
+	if s.journal != nil {
+		s.Service = rig.NewLosslessService(host.WithJournal(s.journal))
+	} else {
+		s.Service = rig.NewLosslessService()
+	}
+	s.orders = rig.Attach(s.Host, "in", s.queues).Subscription("orders")
+	host.Handle(s.orders, func(ctx context.Context, m *rig.RawMessage) error {
+		if err := work(ctx, string(m.Value)); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.handled = append(s.handled, string(m.Value))
+		return nil
+	}, rules...)
+	s.Serve(s.t)
+}
+
+// send sends n messages that take turns among the keys.
+func (s *socket) send(n int, keys string) {
+	for i := range n {
+		key := keys[i%len(keys):][:1]
+		s.sent = append(s.sent, fmt.Sprint(key, len(s.sent)))
+		headers := core.Headers{{Name: "partition-key", Value: []byte(key)}}
+		s.queues.Take(core.Message{Name: "orders", Payload: []byte(s.sent[len(s.sent)-1]), Headers: headers}, nil)
+	}
+	synctest.Wait()
+}
+
+func (s *socket) stop() (time.Duration, error) {
+	began := time.Now()
+	s.Stop()
+	err := <-s.Done
+	return s.StopTook(began), err
+}
+
+// expectAllAfterRestart checks that each key's messages have been handled once, in order.
+func (s *socket) expectAllAfterRestart(rules ...host.Rule) {
+	s.t.Helper()
+	s.start(taking(0), rules...)
+	time.Sleep(time.Minute)
+	s.ShutDown(s.t)
+	byKey := func(a, b string) int { return int(a[0]) - int(b[0]) }
+	got, want := slices.SortedStableFunc(slices.Values(s.handled), byKey), slices.SortedStableFunc(slices.Values(s.sent), byKey)
+	if !slices.Equal(got, want) {
+		s.t.Errorf("handled %d of %d messages: %v", len(got), len(want), got)
+	}
+}
+
+func taking(d time.Duration) func(context.Context, string) error {
+	return func(ctx context.Context, _ string) error {
+		select {
+		case <-time.After(d):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func orderings() map[string][]host.Rule {
+	return map[string][]host.Rule{
+		"KeepOrder":       {host.Workers(2), host.ByKey(), host.KeepOrder()},
+		"AllowReordering": {host.Workers(2), host.ByKey(), host.AllowReordering()},
+	}
+}
+
+func TestShutdownRunsHandlersForHalfOfItsTimeoutAndStoresTheRest(t *testing.T) {
+	all := orderings()
+	all["one worker"] = nil
+	all["rate limit"] = []host.Rule{host.RateLimit(1, 1)}
+	for name, rules := range all {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSocket(t)
+				s.start(taking(300*time.Millisecond), rules...)
+				s.send(1500, "abc")
+				if took, err := s.stop(); err != nil || took < 10*time.Second || took > 11*time.Second {
+					t.Errorf("shutdown took %v and returned %v, want about 10s and no error", took, err)
+				}
+				if name == "rate limit" {
+					rules = nil
+				}
+				s.expectAllAfterRestart(rules...)
+			})
+		})
+	}
+}
+
+func TestShutdownStoresACancelledMessageAheadOfItsKeysLaterOnes(t *testing.T) {
+	for name, rules := range orderings() {
+		// With more messages than a window holds, the later ones block the plugin until the handler is cancelled.
+		for _, n := range []int{3, 1500} {
+			for _, obeys := range []bool{true, false} {
+				t.Run(fmt.Sprint(name, "/", n, " messages/obeys its context: ", obeys), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						s, release := newSocket(t), make(chan struct{})
+						defer close(release)
+						s.start(func(ctx context.Context, _ string) error {
+							<-ctx.Done()
+							if !obeys {
+								<-release
+							}
+							return ctx.Err()
+						}, rules...)
+						s.send(n, "ab")
+						_, err := s.stop()
+						left, ok := errors.AsType[*host.AbandonedError](err)
+						if !ok {
+							t.Fatalf("got %v, want a report of the handlers", err)
+						}
+						if a := left.Subscriptions[0]; a.Cancelled+a.Handlers != 2 || a.Lost+a.Unhandled > 0 {
+							t.Errorf("got %v, want two handlers and no loss", err)
+						}
+						s.expectAllAfterRestart(rules...)
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestShutdownStoresSnoozedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, rules := newSocket(t), orderings()["KeepOrder"]
+		s.start(func(context.Context, string) error { return host.Snooze(time.Minute, nil) }, rules...)
+		s.send(200, "ab")
+		if _, err := s.stop(); err != nil {
+			t.Error(err)
+		}
+		s.expectAllAfterRestart(rules...)
+	})
+}
+
+func TestShutdownStoresThePausedBacklogWithoutRunningIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSocket(t)
+		s.start(taking(0))
+		s.orders.Pause()
+		synctest.Wait()
+		s.send(200, "a")
+		if took, err := s.stop(); err != nil || took > time.Second || len(s.handled) > 0 {
+			t.Errorf("shutdown took %v, handled %d messages and returned %v", took, len(s.handled), err)
+		}
+		s.expectAllAfterRestart()
+	})
+}
+
+func TestShutdownWithoutAJournalHandlesTheBacklogUnlessItIsLossy(t *testing.T) {
+	dead := host.DeadLetterTo(core.Destination{Name: "dead"})
+	for name, tt := range map[string]struct {
+		rule       host.Rule
+		handlesAll bool
+	}{"default": {dead, true}, "lossy": {host.Lossy(), false}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &socket{t: t}
+				s.start(taking(10*time.Millisecond), tt.rule)
+				s.send(500, "a")
+				if _, err := s.stop(); err != nil || (len(s.handled) == 500) != tt.handlesAll {
+					t.Errorf("shutdown handled %d messages and returned %v", len(s.handled), err)
+				}
+			})
+		})
+	}
+}
+
+func TestShutdownFailsIfTheJournalCannotStoreTheRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSocket(t)
+		disk := rig.FullDiskJournal{Journal: rig.OpenSQLite(t), Full: new(rig.Blocker)}
+		s.journal = disk
+		s.start(taking(time.Second))
+		s.send(50, "a")
+		disk.Full.Store(true)
+		_, err := s.stop()
+		left, ok := errors.AsType[*host.AbandonedError](err)
+		if !ok || len(s.handled)+left.Subscriptions[0].Lost+left.Subscriptions[0].Unhandled != 50 {
+			t.Errorf("shutdown handled %d of 50 messages and returned %v", len(s.handled), err)
+		}
+	})
+}
