@@ -156,20 +156,17 @@ func TestShutdownWithoutAJournalWarnsOfTheDeliveryLimit(t *testing.T) {
 	})
 }
 
-// useUpDeliveries sets each message's delivery count to 3, so that only two of its five deliveries remain.
-func (w *world) useUpDeliveries() {
-	w.queue.Each(func(m *message) { m.Deliveries = 3 })
-}
+// nearLimit leaves a message two deliveries after its first, so only a shutdown stores it.
+var nearLimit = leasetest.Limited(3)
 
 func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
-	simulate(t, limited, func(w *world) {
+	simulate(t, nearLimit, func(w *world) {
 		w.journal = memjournal.New()
 		w.order[0] = host.ByKeyFunc(func(core.Message) string {
 			time.Sleep(time.Second) // lets shutdown begin before the host has queued the message
 			return "k"
 		})
 		w.publish("k", 2)
-		w.useUpDeliveries()
 		r := w.add("a")
 		r.stop()
 		if w.count(anyMessage) != 0 || w.stored() != 2 {
@@ -183,10 +180,9 @@ func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
 
 func TestShutdownStoresMessagesWithoutWaitingForARateLimit(t *testing.T) {
 	for _, limit := range []host.Rule{host.RateLimit(0.001, 1), host.SharedRateLimit("mail", 0.001, 1)} {
-		simulate(t, limited, func(w *world) {
+		simulate(t, nearLimit, func(w *world) {
 			w.journal, w.workers, w.rules = memjournal.New(), 16, []host.Rule{limit}
 			w.publish("k", 3)
-			w.useUpDeliveries()
 			r := w.add("a")
 			time.Sleep(time.Second)
 			r.stop()
@@ -199,7 +195,7 @@ func TestShutdownStoresMessagesWithoutWaitingForARateLimit(t *testing.T) {
 }
 
 func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
-	simulate(t, limited, func(w *world) {
+	simulate(t, nearLimit, func(w *world) {
 		w.journal, w.workers = memjournal.New(), 16
 		w.work = func(_ context.Context, _ *replica, m string) error {
 			time.Sleep(2 * time.Second)
@@ -210,7 +206,6 @@ func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 		}
 		w.publish("left", 3)
 		w.publish("snoozed", 3)
-		w.useUpDeliveries()
 		r := w.add("a")
 		time.Sleep(time.Second)
 		r.stop()
@@ -225,11 +220,10 @@ func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 }
 
 func TestShutdownStoresSnoozedMessagesOfABatchHandler(t *testing.T) {
-	simulate(t, limited, func(w *world) {
+	simulate(t, nearLimit, func(w *world) {
 		w.journal, w.batches = memjournal.New(), true
 		w.work = func(context.Context, *replica, string) error { return host.Snooze(time.Minute, nil) }
 		w.publish("k", 4)
-		w.useUpDeliveries()
 		r := w.add("a")
 		time.Sleep(time.Second)
 		r.stop()
@@ -253,7 +247,7 @@ func TestShutdownStoresTheMessagesOfAPartialBatch(t *testing.T) {
 		"while a message is decoded": 1500 * time.Millisecond,
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, limited, func(w *world) {
+			simulate(t, nearLimit, func(w *world) {
 				handle := func(context.Context, []*host.Message[slowToDecode]) []error {
 					w.t.Error("the handler was called")
 					return nil
@@ -261,7 +255,6 @@ func TestShutdownStoresTheMessagesOfAPartialBatch(t *testing.T) {
 				w.journal = memjournal.New()
 				w.register = func(s *host.Subscription) { host.HandleBatch(s, 4, 10*time.Second, handle, host.LocalRetries()) }
 				w.publish("k", 3)
-				w.useUpDeliveries()
 				r := w.add("a")
 				time.Sleep(stopAfter)
 				r.stop()

@@ -15,7 +15,7 @@ const (
 	ExitUsage           = 2 // wrong arguments, or an error in the service file
 	ExitStart           = 3 // startup failed before any message was delivered
 	ExitEndpoint        = 4 // an endpoint was lost permanently, such as a closed standard output
-	ExitShutdownTimeout = 5 // the shutdown timed out with work unfinished
+	ExitShutdownTimeout = 5 // the shutdown lost messages, or timed out with work unfinished
 	ExitHandler         = 6 // a fail_fast outcome stopped the service, or lines of standard input failed
 )
 

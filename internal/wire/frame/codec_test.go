@@ -104,7 +104,7 @@ var (
 		case 4:
 			return &SubscribeRequest{ConfirmOwnership: true}
 		default:
-			return &SubscribeRequest{Stop: &transportpb.SubscribeStop{}}
+			return &SubscribeRequest{Stop: &pb.SubscribeStop{}}
 		}
 	})
 	responses = rapid.Custom(func(t *rapid.T) *SubscribeResponse {

@@ -23,7 +23,7 @@ func seeds(f *testing.F) {
 		genRequest(&SubscribeRequest{Credit: &Credit{Messages: 1024, Bytes: 8 << 20}}),
 		genRequest(&SubscribeRequest{Settle: []VerdictRun{{First: 1, Count: 300, Kind: core.VerdictReject, Reason: "bad", WantResult: true}, {First: 301, Delay: -1, Hold: 9}}}),
 		genRequest(&SubscribeRequest{Seek: &pb.Seek{Kind: pb.PositionKind_POSITION_KIND_TIME, Time: 7}}),
-		genRequest(&SubscribeRequest{Stop: &transportpb.SubscribeStop{}}),
+		genRequest(&SubscribeRequest{Stop: &pb.SubscribeStop{}}),
 		genResponse(&SubscribeResponse{Started: &pb.Started{Profiles: []*pb.Capabilities{{Extend: true}}}}),
 		genResponse(&SubscribeResponse{Deliveries: &Deliveries{Items: []Delivery{{ID: 1, Message: message, Attempt: 2, Profile: 3,
 			Scope: "p-1", Identity: []byte{1}, Position: []byte{2}, Carry: []byte{3}, PublishedAt: 4, Undecodable: fault}, {ID: 2}}}}),

@@ -297,7 +297,7 @@ func TestMessagesSentBeforeAnErrorArrive(t *testing.T) {
 		checkFault(t, "end", &core.Fault{Code: core.FaultConflict, Message: "taken"}, s.Recv(&r))
 		// Send reports only io.EOF, not the fault that ended the stream.
 		for {
-			if err := s.Send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}); err != nil {
+			if err := s.Send(&frame.SubscribeRequest{Stop: &pb.SubscribeStop{}}); err != nil {
 				if !errors.Is(err, io.EOF) {
 					t.Errorf("got %v, want io.EOF", err)
 				}

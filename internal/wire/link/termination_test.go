@@ -129,7 +129,7 @@ func TestPluginCrashFailsAllCallsWithLostError(t *testing.T) {
 		}
 		_, err = l.Describe(t.Context(), &pb.DescribeRequest{})
 		lost("after death", err)
-		if err := sub.Send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}); err == nil {
+		if err := sub.Send(&frame.SubscribeRequest{Stop: &pb.SubscribeStop{}}); err == nil {
 			t.Error("Send succeeded after the crash")
 		}
 	})

@@ -68,7 +68,7 @@ type Settings struct {
 	// receipts at shutdown.
 	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected."`
 	// Linger is how long shutdown waits for peers to disconnect, and to send replies and messages
-	// that have no peer yet. Default 1 s. A receiver waits at least 200 ms.
+	// that have no peer yet. Default 1 s. A receiver waits that long for a silent sender, and at least 200 ms.
 	//
 	// A queue or fan-out sender first waits for its peers to read, until the shutdown timeout. It
 	// gives up on a fan-out subscriber that reads nothing for 5 s, or for Linger if that is longer.

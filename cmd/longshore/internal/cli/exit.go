@@ -43,7 +43,7 @@ const exitStatusHelp = `Exit status:
   2    invalid arguments or service file
   3    startup failed; no message was delivered
   4    an endpoint was lost, for example because standard output was closed
-  5    shutdown timed out (longshore run --drain-limit)
+  5    shutdown lost messages, or timed out (longshore run --drain-limit)
   6    a line of standard input failed, or fail_fast stopped the service
   7    a conformance case failed; for 7 to 10 see longshore conform --help
   11   find, queue list or erase could not reach everything
