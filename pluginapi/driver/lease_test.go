@@ -166,6 +166,21 @@ func TestWaitForALostDeliveryEndsAfterItsLease(t *testing.T) {
 	})
 }
 
+func TestWaitForLostDeliveriesContinuesWhileALateBrokerRedeliversThem(t *testing.T) {
+	runOrdered(t, func(b *broker, unacked *atomic.Int64) {
+		late := []string{"a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"}
+		unacked.Store(int64(len(late)) + 1)
+		time.Sleep(leased.MaxHold / 2)
+		b.fetches <- put("a9")
+		time.Sleep(leased.MaxHold / 2)
+		for _, payload := range late {
+			b.wantReceive(wide) // takes a second, in which a probe returns nothing
+			b.fetches <- put(payload)
+		}
+		b.wantReceive(wide, append(late, "a9")...)
+	})
+}
+
 func TestNothingWaitsForTheMessagesOfAnotherConsumer(t *testing.T) {
 	runOrdered(t, func(b *broker, unacked *atomic.Int64) {
 		unacked.Store(100)

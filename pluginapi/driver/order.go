@@ -34,7 +34,7 @@ const (
 //
 // At startup, after a reconnect and after an expired lease, the subscription then holds deliveries back
 // until it has received all unacked messages, and sorts them. That takes up to one lease, with a timeout
-// of one minute. One expired lease voids all of the host's deliveries.
+// of one minute that is extended while they keep arriving. One expired lease voids all of the host's deliveries.
 //
 // The broker must send due redeliveries before new messages. Deliveries need an Attempt, and an
 // Identity that sorts bytewise in the source's order. OnUnacked has an effect only with
@@ -73,7 +73,7 @@ type gap struct {
 	redelivered int       // number of redeliveries since missing was last updated
 	streak      int       // number of redeliveries since the last new message
 	probes      int       // number of fetches that returned no missing message
-	lateProbes  int       // number of such fetches after the due time
+	lateProbes  int       // number of such fetches after the due time, since missing last fell
 }
 
 // note records deliveries that arrive during the search.
@@ -198,6 +198,9 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 // advance records the number of missing messages. It returns true if none of them arrived since the last call.
 func (g *gap) advance(missing int) (fruitless bool) {
 	fruitless = g.missing > 0 && missing >= g.missing && g.redelivered == 0
+	if missing < g.missing {
+		g.lateProbes = 0 // the broker is late, but it is still redelivering
+	}
 	g.missing, g.redelivered = missing, 0
 	if fruitless {
 		g.probes++
