@@ -264,6 +264,30 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	s.Stop()
 }
 
+func TestNewSubscriptionReadsTheBacklog(t *testing.T) {
+	t.Parallel()
+	s := newService(t, serviceOptions{})
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.put("t", texts("a", "b")...)
+	s.Start()
+	s.expectRuns(1, "a", 1, "b")
+	s.stop(0)
+}
+
+func TestPatternReadsATopicThatAppearedWhileTheServiceWasDown(t *testing.T) {
+	t.Parallel()
+	base := isolated(t, serviceOptions{}).base
+	for _, name := range []string{"first", "second"} {
+		s := newService(t, serviceOptions{base: base})
+		s.Handle(s.subscription(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
+		s.put(name, texts("x")...)
+		s.Start()
+		servicetest.Expect(t, "runs", s.AwaitRuns(1), "persistent://"+s.run(name, 1, "x"))
+		s.b.AwaitBacklog(s.topic(name), sub, 0)
+		s.Stop()
+	}
+}
+
 func TestPatternFollowsTopics(t *testing.T) {
 	t.Parallel()
 	s := isolated(t, serviceOptions{set: fastDiscovery})

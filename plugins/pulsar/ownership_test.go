@@ -381,7 +381,8 @@ func TestFailoverStartsWithOneConsumerAtTheLatestMessage(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL()})
-	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
+	o := settings.SubscribeOptions{Type: settings.TypeFailover, InitialPosition: settings.PositionLatest}
+	s.Handle(s.subscription("t", o), servicetest.Always(nil))
 	s.b.CreateSubscription(s.topic("t"), "other") // makes the broker retain the old message
 	s.put("t", texts("old")...)
 	s.Start()

@@ -56,7 +56,17 @@ func (e *endpoint) readRegistration(g *pluginapi.Registration) (reader, []plugin
 		r.readTopics(&found)
 	}
 	r.checkStorage(&found)
+	o.InitialPosition = cmp.Or(o.InitialPosition, r.defaultPosition())
 	return r, found
+}
+
+// defaultPosition returns where a new subscription starts if its options do not say. A durable one
+// reads the backlog, which it would otherwise skip silently.
+func (r *reader) defaultPosition() string {
+	if r.options.Temporary || r.nonPersistent() {
+		return settings.PositionLatest
+	}
+	return settings.PositionEarliest
 }
 
 // readPattern parses the name as a pattern.

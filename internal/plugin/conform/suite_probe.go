@@ -81,7 +81,7 @@ func probeBacklog(t *Trial) error {
 	if s.waitUpTo(t.Subject.Late, arrived(ms[1])) && !s.waitUpTo(reorderWait, arrived(ms[0])) {
 		return &SubjectError{
 			Field: "options", Reason: "the plugin declares that it retains messages, but the subscription skips those published before it opens",
-			Fix: "start at the oldest message, as with start: beginning (file) or initial_position: earliest (Pulsar)",
+			Fix: "start at the oldest message, with an option such as start: beginning",
 		}
 	}
 	s.shutDown()

@@ -140,8 +140,11 @@ type SubscribeOptions struct {
 	// is in flight. Without local retries, startup refuses a backoff that reaches the timeout, and
 	// a longer RetryAfter is cut short.
 	AckTimeout core.Duration `json:"ack_timeout,omitempty" min:"100ms" max:"24h" doc:"The time after which an unacked message is redelivered. Unlimited if unset."`
-	// InitialPosition is where a new subscription starts.
-	InitialPosition string `json:"initial_position,omitempty" default:"latest" enum:"latest,earliest" doc:"Where a new subscription starts."`
+	// InitialPosition is where a new subscription starts. The default is earliest, or latest if the
+	// subscription is temporary or the topic is non-persistent.
+	//
+	// With latest, a pattern also skips the messages of topics that appeared while the service was down.
+	InitialPosition string `json:"initial_position,omitempty" enum:"latest,earliest" doc:"Where a new subscription starts. The default is earliest, or latest if temporary or non-persistent."`
 	// ReceiverQueue is the maximum number of messages prefetched per partition.
 	//
 	// On a shared subscription, a slow consumer with a backlog shrinks its queue to 100 ms of work
