@@ -110,7 +110,7 @@ func brokerAt(transport, addressKey, url string) memoryBroker {
 }
 
 func streamFile(s *sample, _ []string) memoryEndpoint {
-	settings := map[string]any{"path": filepath.Join(s.TempDir(), "orders.ss")}
+	settings := map[string]any{"path": filepath.Join(s.TempDir(), "orders.ss"), "fsync": "none"}
 	return memoryEndpoint{"file", settings, settings, map[string]any{"group": "orders"}}
 }
 

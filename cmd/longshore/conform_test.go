@@ -311,7 +311,8 @@ func collectLines(end *os.File) error {
 func TestConformReportsSetupMistakesBeforeAnyCase(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for path, fix := range map[string]string{"t.ss": "{dir} or {case}", "{dir}/t.ss": "start: beginning"} {
-		if out := expect(t, 2, fix, "conform", plugin("file"), "--late=1m", "--settings", writeSettings(t, `{"path": "`+path+`"}`)); out != "" {
+		settings, options := writeSettings(t, `{"path": "`+path+`"}`), writeSettings(t, "start: end")
+		if out := expect(t, 2, fix, "conform", plugin("file"), "--late=1m", "--settings", settings, "--options", options); out != "" {
 			t.Errorf("%s: cases ran:\n%s", path, out)
 		}
 	}

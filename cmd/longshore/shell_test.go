@@ -80,6 +80,21 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	wantOutput(t, "sub service.yaml in orders --option group=mine --option replay=true -o raw", "address2\naddress3\n")
 }
 
+func TestSubStartsAtTheEndOfAStreamFileUnlessItReplays(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const target = " -t file -s path=a.ss k "
+	wantOutput(t, "pub"+target+"old", "Published 1 message.\n")
+	watch := background(t, "Subscribed", strings.Fields("sub"+target+"-n1")...)
+	wantOutput(t, "pub"+target+"new", "Published 1 message.\n")
+	if got := watch(false); got != "[k] new\n" {
+		t.Errorf("got %q, want only the new record", got)
+	}
+	wantOutput(t, "sub"+target+"--option replay=true -o raw", "old\nnew\n")
+	if _, err := os.Stat("a.ss.groups"); err == nil {
+		t.Error("sub left a group behind")
+	}
+}
+
 func TestReadingAMissingStreamFileCreatesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file := service(t, "endpoints: {in: {transport: file, settings: {path: typo.ss}}}\nsubscriptions: [{from: in, name: a, exec: cat}]\n")
@@ -170,7 +185,7 @@ endpoints:
   c: {transport: absent}
   d: {transport: zmq, settings: {pattern: queue, connect: ["ipc://nobody"]}}
 subscriptions:
-  - {from: a, name: x, exec: {command: [no-such-handler]}}
+  - {from: a, name: x, options: {group: g}, exec: {command: [no-such-handler]}}
 `))
 	for _, want := range []string{
 		"state does not exist; create it", "data does not exist; create it", "fail  endpoint b",

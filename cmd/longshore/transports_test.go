@@ -45,7 +45,7 @@ var transportSetups = map[string][]transportSetup{
 	},
 	"file": {
 		{label: "With a group", settings: `{"path": "orders.ss"}`, options: `{"group": "a"}`},
-		{label: "Without a group", settings: `{"path": "orders.ss"}`},
+		{label: "Without a group", settings: `{"path": "orders.ss"}`, options: `{"start": "end"}`},
 	},
 	"zmq": {
 		{label: "Bound", settings: `{"pattern": "queue", "bind": "tcp://127.0.0.1:0"}`},

@@ -62,11 +62,11 @@ func run(args []string) error {
 	}
 }
 
-// record appends actions to the log. With FsyncEach, a publish is confirmed once the
+// record appends actions to the log. A publish is confirmed once the
 // entry is on disk. Concurrent entries share one fsync.
 func record(h *host.Host, path string) {
 	lines := h.Endpoint("lines", host.Plugin{Name: "pipe", Stdio: &host.Stdio{}}, pipe.Settings{Loopback: true})
-	audit := h.Endpoint("audit", host.Plugin{Name: "file"}, file.Settings{Path: path, Fsync: file.FsyncEach})
+	audit := h.Endpoint("audit", host.Plugin{Name: "file"}, file.Settings{Path: path})
 	entries := host.To[Action](h, audit.To("actions"))
 	host.Handle(lines.Subscription("actions"), func(ctx context.Context, m *host.Message[Action]) error {
 		_, err := entries.Publish(ctx, m.Value)

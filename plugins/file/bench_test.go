@@ -38,7 +38,7 @@ func BenchmarkReceive(b *testing.B) {
 			e.conn.(pluginapi.Resumer).ReportResume(k.keep)
 			b.SetBytes(int64(load.payload))
 			b.ReportAllocs()
-			s := e.subscribe("k", settings.Subscription{})
+			s := e.subscribe("k", fromEnd)
 			left := 0
 			for n := 0; b.Loop(); n-- {
 				if n > 0 {

@@ -42,7 +42,7 @@ func (s *service) kill() {
 // were appended in between, and does not apply the start option again.
 func TestRestartedPluginResumesAtItsPosition(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]settings.Start{"from the end": {}, "from the beginning": settings.Beginning()} {
+	for name, start := range map[string]settings.Start{"from the end": settings.End(), "from the beginning": settings.Beginning()} {
 		t.Run(name, func(t *testing.T) {
 			s := newService(t, settings.Settings{}, host.WithRestartBackoff(10*time.Millisecond, 10*time.Millisecond))
 			s.Handle(s.read("k", settings.Subscription{Start: start}), servicetest.Always(nil))

@@ -7,7 +7,7 @@
 // A subscription reads one key, a key prefix ("orders.*") or all keys ("*"). A live
 // subscription waits for new records; a replay stops at the end of the file. Without a
 // group there are no acks and no redelivery. A group saves its position on disk and
-// redelivers unacked records.
+// redelivers unacked records. A subscription must set the option group, start or replay.
 //
 // # Design
 //
@@ -48,7 +48,8 @@
 // If the file is replaced, a live reader finishes the old file and then reads the new one from its
 // beginning. If the file is deleted, the reader waits for a new one.
 //
-// Concurrent publishes share one sync, so combine "fsync: each" with Workers or PublishAsync.
+// By default, a publish is confirmed once it is synced to disk. Concurrent publishes share one sync,
+// so use Forward, Workers or PublishAsync for a high rate.
 //
 // A group's position is in <groups>/<group>/<subscription>.pos, with "*" written as "+". With over
 // 65,536 unacked records the position stops advancing, so later records may be redelivered.

@@ -38,7 +38,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 	var subs []pluginapi.Subscription
 	for range 3 {
 		b := open(t, settings.Settings{Path: path}, readerUsage("k"))
-		readers, subs = append(readers, b), append(subs, b.subscribe("k", settings.Subscription{}))
+		readers, subs = append(readers, b), append(subs, b.subscribe("k", fromEnd))
 	}
 	w := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	w.put("k", "1", "2")
@@ -209,7 +209,7 @@ func TestEndMark(t *testing.T) {
 	w.end()
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "END")
 	b := open(t, settings.Settings{Path: path}, readerUsage("k"))
-	s := b.subscribe("k", settings.Subscription{}) // an end mark that predates the subscription does not end it
+	s := b.subscribe("k", fromEnd) // an end mark that predates the subscription does not end it
 	defer closeSub(t, s)
 	b.expectNothing(s)
 	w = open(t, set, writerUsage("k"))

@@ -71,6 +71,10 @@ func (e *endpoint) inspectRegistration(r *pluginapi.Registration, usedPositions 
 	if len(report.Findings) > 0 {
 		return report
 	}
+	if opts.Group == "" && opts.Start == (settings.Start{}) && !opts.Replay {
+		add("group", "is not set, so records that are written while the service is down would be skipped", choosePositionFix)
+		return report
+	}
 	if opts.Start.Kind() == settings.StartSequence && !isExactKey(r.Name) {
 		add("start", "sequences are counted per key, and "+quoteName(r.Name)+" reads several",
 			"start at a timestamp, or subscribe to one key")
@@ -121,6 +125,14 @@ func replayAppendsCopies(r *pluginapi.Registration, o *settings.Subscription) bo
 	copies := r.Attempts > 1 || r.Attempts == 0 && (r.Elapsed > 0 || r.Backoff > 0 && r.DeadLetter == "")
 	return o.Replay && o.Group == "" && r.RetryTo == "" && copies
 }
+
+// choosePositionFix is the advice for a subscription that does not say where to read from. There is no
+// default group, because two services that got the same name would share one position.
+const choosePositionFix = `add one of these lines:
+    options: {group: NAME} # resumes with the unacked records; in Go, host.Options(settings.Subscription{Group: "NAME"})
+    options: {start: beginning} # reads the whole file again at each startup
+    options: {replay: true} # does the same, and stops at the end of the file
+    options: {start: end} # accepts the loss`
 
 // groupFix is the advice for an invalid group name.
 const groupFix = "use up to 249 letters, digits, dots, underscores and hyphens, and not only dots"

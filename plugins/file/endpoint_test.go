@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -103,10 +104,10 @@ func TestInspect(t *testing.T) {
 	}
 	got := inspect(t, settings.Settings{}, pluginapi.Usage{
 		Registrations: []pluginapi.Registration{
-			registration(t, 0, "orders", settings.Subscription{}),
+			registration(t, 0, "orders", fromEnd),
 			registration(t, 1, "orders", settings.Subscription{Group: "g"}),
 			registration(t, 2, "ord*", settings.Subscription{Replay: true}),
-			registration(t, 3, "*", settings.Subscription{}),
+			registration(t, 3, "*", fromEnd),
 		},
 		Destinations: []pluginapi.Target{{Name: "orders"}, {Name: "order"}, {Name: "else"}},
 	})
@@ -119,7 +120,7 @@ func TestInspect(t *testing.T) {
 		}
 	}
 	p := core.Publishing{
-		Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
+		Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersEnveloped, Repeats: true, HeaderOrder: true,
 		MaxBytes: 64<<20 - 35, MaxHeaders: 1<<16 - 1,
 	}
 	want := []pluginapi.TargetReport{
@@ -135,11 +136,21 @@ func TestInspect(t *testing.T) {
 func TestConfirmLevelDependsOnFsync(t *testing.T) {
 	for fsync, want := range map[string]core.Confirm{
 		settings.FsyncNone: core.ConfirmHandedOver, settings.FsyncInterval: core.ConfirmHandedOver, settings.FsyncEach: core.ConfirmStored,
+		"": core.ConfirmStored,
 	} {
 		got := inspect(t, settings.Settings{Fsync: fsync}, pluginapi.Usage{Destinations: []pluginapi.Target{{Name: "k"}}})
 		if got.Destinations[0].Publishing.Confirms != want {
 			t.Errorf("%s: got %v, want %v", fsync, got.Destinations[0].Publishing.Confirms, want)
 		}
+	}
+}
+
+func TestServiceMustSayWhereToRead(t *testing.T) {
+	s := newService(t, settings.Settings{})
+	s.Handle(s.in.Subscription("k"), servicetest.Always(nil), host.Lossy())
+	_, err := s.Check(t.Context())
+	if want := "add one of these lines:\n    options: {group: NAME} #"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want a refusal with %q", err, want)
 	}
 }
 

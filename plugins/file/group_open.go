@@ -3,7 +3,6 @@
 package file
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,9 +54,13 @@ func (c *conn) openPosition(ctx context.Context, group, name string) (t *positio
 func (g *group) openCursor(ctx context.Context, rd *reader.Reader) (err error) {
 	match := reader.Pattern(g.name)
 	if g.tracker.IsNew() {
+		start := g.settings.Start
+		if start.Kind() == settings.StartDefault {
+			start = settings.Beginning()
+		}
 		g.log.Info("starting new group", "group", g.settings.Group, "subscription", g.name,
-			"begins_at", cmp.Or(g.settings.Start, settings.Beginning()).String(), "position", g.tracker.Path())
-		if g.cursor, err = rd.Cursor(match, startOf(g.settings.Start, reader.Beginning), g.settings.Replay); err != nil {
+			"begins_at", start.String(), "position", g.tracker.Path())
+		if g.cursor, err = rd.Cursor(match, startOf(start, reader.Beginning), g.settings.Replay); err != nil {
 			return err
 		}
 		// The start time can be in the future. Saving the current position would then
@@ -124,7 +127,7 @@ func (e *positionMismatchError) fix() string {
 	if p, ok := errors.AsType[*reader.Problem](e.cause); ok && p.Kind == reader.Gone {
 		fix += "; if rotation deleted the file, raise the writer's rotate.keep"
 	}
-	return fix + "; if a power failure lost unsynced records, set fsync: each on the writer"
+	return fix + "; if a power failure lost unsynced records, keep the default fsync: each on the writer"
 }
 
 // groupFault is like faultOf, but also recognizes errors about a consumer group's saved

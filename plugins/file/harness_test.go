@@ -35,6 +35,9 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
+// fromEnd holds the options of a subscription that reads only new records, without a group.
+var fromEnd = settings.Subscription{Start: settings.End()}
+
 // newPath returns a stream path in a temporary directory.
 func newPath(t testing.TB) string {
 	t.Helper()

@@ -72,7 +72,7 @@ func TestReceiveRespectsRoom(t *testing.T) {
 
 func TestSettleIsUnsupportedWithoutAGroup(t *testing.T) {
 	b := open(t, settings.Settings{Path: fileWith(t, "k 1")}, pluginapi.Usage{})
-	s := b.subscribe("k", settings.Subscription{})
+	s := b.subscribe("k", fromEnd)
 	defer closeSub(t, s)
 	for _, r := range s.Settle(b.ctx, []pluginapi.Verdict{{Kind: core.VerdictAck}, {Kind: core.VerdictRequeue}}) {
 		if r.Status != pluginapi.ResultUnsupported {
@@ -143,7 +143,7 @@ func TestRecordWithTooManyHeadersIsDeliveredAsUndecodable(t *testing.T) {
 func TestReplacedFileIsReported(t *testing.T) {
 	path := fileWith(t, "k 1")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
-	s := b.subscribe("k", settings.Subscription{})
+	s := b.subscribe("k", fromEnd)
 	defer closeSub(t, s)
 	if err := os.Rename(path, path+".old"); err != nil {
 		t.Fatal(err)
@@ -167,7 +167,7 @@ func TestReplacedFileIsReported(t *testing.T) {
 func TestRotation(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 1024}}, writerUsage("k"))
-	s := b.subscribe("k", settings.Subscription{})
+	s := b.subscribe("k", fromEnd)
 	defer closeSub(t, s)
 	const n = 60
 	var want []string

@@ -129,7 +129,7 @@ func TestArbitraryBytesRoundTrip(t *testing.T) {
 	_, _ = r.Read(random)
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path, BeaconInterval: 1024}, pluginapi.Usage{})
-	s := b.subscribe("k", settings.Subscription{})
+	s := b.subscribe("k", fromEnd)
 	defer closeSub(t, s)
 	msgs := []pluginapi.Outgoing{
 		servicetest.Message("k", "rs1:"), servicetest.Message("k", "rs1:AAAA"), servicetest.Message("k", "rs1:cnViYmlzaA=="), servicetest.Message("k", "rs2:AAAAAHg="),

@@ -100,7 +100,7 @@ func TestInspectWarnsOfReplaysThatGrowTheFile(t *testing.T) {
 		{"nothing declared", pluginapi.Registration{}, settings.Subscription{Replay: true}, false},
 		{"copies go to another key", pluginapi.Registration{Attempts: 3, RetryTo: "again"}, settings.Subscription{Replay: true}, false},
 		{"group", pluginapi.Registration{Attempts: 3}, settings.Subscription{Replay: true, Group: "g"}, false},
-		{"live", pluginapi.Registration{Attempts: 3}, settings.Subscription{}, false},
+		{"live", pluginapi.Registration{Attempts: 3}, fromEnd, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.r.Name, tt.r.Options = "k", registration(t, 0, "k", tt.o).Options

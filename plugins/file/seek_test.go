@@ -42,7 +42,6 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 	}{
 		{"beginning", settings.Beginning(), 1, false},
 		{"end", settings.End(), n + 1, false},
-		{"default", settings.Start{}, n + 1, false},
 		{"sequence 0", settings.Sequence(0), 1, false},
 		{"sequence 1", settings.Sequence(1), 1, false},
 		{"sequence 7", settings.Sequence(7), 7, false},

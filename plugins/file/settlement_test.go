@@ -55,7 +55,7 @@ func TestSettlementWithoutAGroup(t *testing.T) {
 			if tt.deadLetter {
 				rules = append(rules, host.DeadLetterTo(s.in.To("q")))
 			}
-			s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(tt.result), rules...)
+			s.Handle(s.read("k", fromEnd), servicetest.Always(tt.result), rules...)
 			s.Start()
 			s.put("k", "x")
 			servicetest.Expect(t, "runs", s.AwaitRuns(len(tt.runs)), tt.runs...)
@@ -71,7 +71,7 @@ func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 	t.Parallel()
 	s := newService(t, settings.Settings{EndWithEOS: true})
 	s.publishes("k")
-	s.Handle(s.read("k", settings.Subscription{}), func(*host.Message[[]byte]) error {
+	s.Handle(s.read("k", fromEnd), func(*host.Message[[]byte]) error {
 		s.Cancel()
 		return host.RetryAfter(300*time.Millisecond, nil)
 	})
@@ -103,7 +103,7 @@ func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 
 func TestEndMarkEndsTheHost(t *testing.T) {
 	s := newService(t, settings.Settings{})
-	s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(nil))
+	s.Handle(s.read("k", fromEnd), servicetest.Always(nil))
 	s.Start()
 	w := open(t, settings.Settings{Path: s.path, EndWithEOS: true}, writerUsage("k"))
 	w.put("k", "1", "2")
@@ -136,7 +136,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 func TestCopyBeyondMaxBytesIsLoggedAsLost(t *testing.T) {
 	s := newService(t, settings.Settings{MaxBytes: 1024})
 	s.publishes("k")
-	s.Handle(s.read("k", settings.Subscription{}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
+	s.Handle(s.read("k", fromEnd), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
 	payload := strings.Repeat("x", 600)
 	s.put("k", payload)

@@ -17,7 +17,7 @@ func TestLargestMessage(t *testing.T) {
 		t.Skip("needs messages of the largest size; make test runs it")
 	}
 	b := open(t, settings.Settings{Path: newPath(t)}, pluginapi.Usage{})
-	s := b.subscribe("k", settings.Subscription{})
+	s := b.subscribe("k", fromEnd)
 	defer closeSub(t, s)
 	payload := strings.Repeat("x", file.MaxPublish-2)
 	if rs := b.publish(servicetest.Message("k", payload, "a", "b")); rs[0].Status != pluginapi.ReceiptConfirmed {

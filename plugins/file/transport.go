@@ -69,7 +69,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		OriginFormat: originFormat,
 		Tools: &pluginapi.Tools{
 			Identity:  []string{"end_with_eos"}, // CLI tools must not inherit this: an end mark would end the service's subscriptions
-			Watches:   []pluginapi.Watch{{}},
+			Watches:   []pluginapi.Watch{{Options: `{"start": "auto"}`}},
 			LocalFile: true,
 		},
 	}

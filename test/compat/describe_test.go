@@ -13,10 +13,20 @@ import (
 	"testing"
 )
 
+// saferDefaults lists, by transport, the defaults that were changed because they lost messages. The
+// changelog gives the upgrade steps.
+var saferDefaults = map[string][]string{
+	"file":   {".schemas.settings.properties.fsync.default changed from none to each"},
+	"pulsar": {".schemas.subscription.properties.initial_position.default was removed"},
+}
+
 func TestPluginDescriptionsOnlyGrow(t *testing.T) {
 	each(t, "releases/*/describe/*.json", func(t *testing.T, path string) {
 		name := strings.TrimSuffix(filepath.Base(path), ".json")
 		for _, change := range breakingChanges(t, read(t, path), describe(t, name)) {
+			if slices.Contains(saferDefaults[name], change) {
+				continue
+			}
 			t.Errorf("longshore plugin describe %s -o json: %s; restore it, and add a new field instead", name, change)
 		}
 	})

@@ -93,8 +93,9 @@ func TestProgramServesAsItsOwnPlugins(t *testing.T) {
 	t.Run("link passes the process cases of the conformance suite", func(t *testing.T) {
 		dir := install(t)
 		writeFile(t, dir, "settings.yaml", `path: "{dir}/case.ss"`)
+		writeFile(t, dir, "options.yaml", "start: beginning")
 		cli := programtest.Path(t, "github.com/longshore-go/longshore/cmd/longshore")
-		run(t, dir, "ln -s shop longshore-transport-file; '"+cli+"' conform ./longshore-transport-file --settings settings.yaml --run '^process/'", " 0 failed")
+		run(t, dir, "ln -s shop longshore-transport-file; '"+cli+"' conform ./longshore-transport-file --settings settings.yaml --options options.yaml --run '^process/'", " 0 failed")
 	})
 }
 

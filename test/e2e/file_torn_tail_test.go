@@ -40,7 +40,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	endpoint := childEndpoint{Name: "file", Plugin: "file", Path: plugin, Settings: map[string]any{"path": path}}
 	live := startChild(t, childConfig{
 		Endpoints:     []childEndpoint{endpoint},
-		Subscriptions: []childSubscription{{From: "file", Name: "orders", Checked: true}},
+		Subscriptions: []childSubscription{{From: "file", Name: "orders", Options: map[string]any{"start": "end"}, Checked: true}},
 	}, nil)
 	live.next("ready")
 	var want []string // the records in the file

@@ -34,7 +34,7 @@ endpoints:
     settings: {url: "mqtt://127.0.0.1:1883", client_id: gateway, session_expiry: 7d}
   file:
     transport: file
-    settings: {path: sensors.ss, fsync: each}
+    settings: {path: sensors.ss}
   uplink:
     transport: mqtt
     optional: true

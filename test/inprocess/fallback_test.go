@@ -32,6 +32,9 @@ func TestBundledPluginsDeclareWhatIsAssumedOfTheirOldVersions(t *testing.T) {
 			defer g.End(t.Context())
 			got := g.Description()
 			want := fallback.For(got.GetName())
+			if got.GetName() == file.Name {
+				want.Tools.Watches[0].Options = `{"start": "auto"}` // old versions need no start, and refuse this one
+			}
 			if !proto.Equal(got.GetTools(), want.Tools) {
 				t.Errorf("got tools %v, want %v", got.GetTools(), want.Tools)
 			}

@@ -64,7 +64,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		{pulsar.New(), "non-persistent://public/default/a", cluster, nil, "", []string{"name"}},
 		{pulsar.New(), "a", values{"url": "pulsar://127.0.0.1:1", "dead_letter_subscription": ""}, values{"subscription": "s"}, "dead", []string{"DeadLetterTo"}},
 		{file.New(), "a", path, group, "dead", nil},
-		{file.New(), "a", path, nil, "", []string{"group"}},
+		{file.New(), "a", path, values{"start": "end"}, "", []string{"group"}},
 		{
 			file.New(), "a", values{"path": "unused.ss", "end_with_eos": true, "rotate": values{"age": "1h", "keep": 2}}, group, "",
 			[]string{"settings.rotate.keep", "settings.end_with_eos"},
@@ -139,7 +139,7 @@ func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
 			{"mqtt://localhost:1", "a", nil}, {"mqtt://localhost:1", "a", nil},
 		}},
 		{file.New(), "path", [2]subscription{{"a.ss", "a", g}, {"./a.ss", "a", g}}, []subscription{
-			{"b.ss", "a", g}, {"a.ss", "b", g}, {"a.ss", "a", other}, {"a.ss", "a", nil}, {"a.ss", "a", nil},
+			{"b.ss", "a", g}, {"a.ss", "b", g}, {"a.ss", "a", other}, {"a.ss", "a", values{"start": "end"}}, {"a.ss", "a", values{"start": "end"}},
 		}},
 	} {
 		t.Run(tt.transport.Describe().Name, func(t *testing.T) {

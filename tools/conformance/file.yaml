@@ -1,3 +1,2 @@
 # Each case gets its own stream file.
 path: "{dir}/orders.ss"
-fsync: each

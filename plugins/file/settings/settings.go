@@ -37,9 +37,9 @@ type Settings struct {
 	// MaxBytes is the maximum file size. A publish that would exceed it fails, as
 	// do all later ones. Default 16 GiB.
 	MaxBytes int64 `json:"max_bytes,omitempty" default:"17179869184" min:"1024" doc:"Maximum file size in bytes; publishing beyond it fails."`
-	// Fsync selects when records are synced to disk: FsyncNone (the default),
-	// FsyncInterval or FsyncEach.
-	Fsync string `json:"fsync,omitempty" default:"none" enum:"none,interval,each" doc:"When to sync to disk: none (on close), interval, or each (before confirming a publish)."`
+	// Fsync selects when records are synced to disk: FsyncEach (the default),
+	// FsyncInterval or FsyncNone. With the last two, a power failure loses confirmed records.
+	Fsync string `json:"fsync,omitempty" default:"each" enum:"none,interval,each" doc:"When to sync to disk: none (on close), interval, or each (before confirming a publish)."`
 	// FsyncInterval is the time between syncs in interval mode. Default 1 s.
 	FsyncInterval core.Duration `json:"fsync_interval,omitempty" default:"1s" min:"1ms" doc:"Time between syncs when fsync is interval."`
 	// TornTail selects how a writer handles an incomplete last record left by a
@@ -66,14 +66,14 @@ type Rotate struct {
 }
 
 // Subscription holds the options of one subscription. The subscription name is
-// a stream key, a prefix followed by "*", or "*" for all keys.
+// a stream key, a prefix followed by "*", or "*" for all keys. Set at least one of
+// Group, Start and Replay.
 type Subscription struct {
 	// Replay stops at the end of the file. By default a subscription is live and
 	// waits for new records.
 	Replay bool `json:"replay,omitempty" doc:"Stop at the end of the file instead of waiting for new records."`
 	// Start is the position to read from at each startup. It defaults to the
-	// beginning for a replay or a group, and to the end otherwise. A group's saved
-	// position takes precedence.
+	// beginning for a replay or a group. A group's saved position takes precedence.
 	Start Start `json:"start,omitempty" doc:"Where to begin: beginning, end, \"sequence 7\", or \"timestamp 2026-11-30T00:00:00Z\" (or milliseconds)."`
 	// Group names a consumer group, whose position is saved on disk. It enables acks and redelivery
 	// of unacked records. Only one subscription can use a position at a time.

@@ -26,8 +26,12 @@ const (
 // Start is where a subscription begins. In settings it is a string: "beginning",
 // "end", "sequence 7", "timestamp 2026-11-30T00:00:00Z", or a timestamp in
 // milliseconds since 1970.
+//
+// "longshore sub" passes "auto", which is the beginning for a replay or a group, and
+// the end otherwise. Its kind is StartDefault.
 type Start struct {
 	kind     StartKind
+	auto     bool
 	sequence uint64
 	millis   int64
 }
@@ -56,8 +60,11 @@ func (s Start) Number() uint64 { return s.sequence }
 // Millis returns the time in milliseconds since 1970, if the kind is StartTime.
 func (s Start) Millis() int64 { return s.millis }
 
-// String returns s in settings syntax, or "" for the default.
+// String returns s in settings syntax, or "" for the zero value.
 func (s Start) String() string {
+	if s.auto {
+		return wordAuto
+	}
 	switch s.kind {
 	case StartBeginning:
 		return wordBeginning
@@ -81,6 +88,7 @@ const maxYear = 9999
 
 // Keywords of the start position syntax.
 const (
+	wordAuto      = "auto"
 	wordBeginning = "beginning"
 	wordEnd       = "end"
 	wordSequence  = "sequence"
@@ -104,6 +112,8 @@ func (s *Start) UnmarshalText(text []byte) error {
 func ParseStart(text string) (Start, error) {
 	word, value, hasValue := strings.Cut(text, " ")
 	switch {
+	case word == wordAuto && !hasValue:
+		return Start{auto: true}, nil
 	case word == wordBeginning && !hasValue:
 		return Beginning(), nil
 	case word == wordEnd && !hasValue:
