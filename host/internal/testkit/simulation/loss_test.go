@@ -94,7 +94,7 @@ func (c config) survivesCrashes() bool {
 	return !c.Lossy && s.Ack != core.AckNone && s.Unsettled != core.UnsettledLost
 }
 
-// checkExplained checks that Host.Explain admits to discarding a failed message only under host.Lossy.
+// checkExplained checks that Host.Explain admits to losing a message only under host.Lossy.
 func (w *world) checkExplained(table *core.Table) {
 	if w.Lossy {
 		return
@@ -102,6 +102,11 @@ func (w *world) checkExplained(table *core.Table) {
 	for _, r := range table.Profiles[0].Rows {
 		if r.Outcome == "error" && r.Ends == core.EndingLost {
 			w.lockAndFail("", fmt.Sprintf("Explain says that an error loses a message: %s", r.Plan))
+		}
+	}
+	for _, g := range table.Profiles[0].Guarantees {
+		if g.MayLose && g.Crash == core.PartyHost && w.survivesCrashes() {
+			w.lockAndFail("", fmt.Sprintf("Explain says that a crash can lose a message: %+v", g))
 		}
 	}
 }
