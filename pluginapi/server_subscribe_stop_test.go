@@ -143,3 +143,51 @@ func TestStopIntakeFollowsTheLastReceive(t *testing.T) {
 		})
 	}
 }
+
+// drainingQueue is a queue that implements Drainer.
+type drainingQueue struct {
+	*queue
+	drains chan struct{}
+}
+
+func (q drainingQueue) Drain() { q.drains <- struct{}{} }
+
+func TestDrainKeepsReceiving(t *testing.T) {
+	for name, end := range map[string]func(*stream, *queue){
+		"until the transport ends": func(_ *stream, q *queue) { q.finish(io.EOF) },
+		"until a plain stop":       func(st *stream, _ *queue) { st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			tr := newQueueTransport(fullCapabilities())
+			drains := make(chan struct{}, 1)
+			tr.wrap = func(inner Subscription) Subscription {
+				q, _ := inner.(*queue)
+				return drainingQueue{q, drains}
+			}
+			st := serve(t, tr).connect().subscribe("q")
+			st.credit(10, 1<<20)
+			st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{Drain: true}})
+			waittest.Receive(t, drains)
+			q := tr.queue("q")
+			q.fill(2, 1)
+			st.got(2)
+			end(st, q)
+			st.wait("Ended", func() bool { return len(st.ended) == 1 })
+			if f := st.ended[0].GetFault(); f != nil {
+				t.Errorf("ended with %v", f)
+			}
+			st.finish()
+		})
+	}
+}
+
+func TestDrainWithoutADrainerIsAPlainStop(t *testing.T) {
+	st := serve(t, newQueueTransport(fullCapabilities())).connect().subscribe("q")
+	st.credit(10, 1<<20)
+	st.send(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{Drain: true}})
+	st.wait("Ended", func() bool { return len(st.ended) == 1 })
+	if f := st.ended[0].GetFault(); f != nil {
+		t.Errorf("ended with %v", f)
+	}
+	st.finish()
+}

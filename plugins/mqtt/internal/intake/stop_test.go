@@ -47,6 +47,20 @@ func TestStopIntake(t *testing.T) {
 	want(t, "acks", b.takeAcks(), []string{"PUBACK 2", "PUBACK 3"})
 }
 
+func TestDrainDeliversOnlyWhatTheBrokerWouldNotRedeliver(t *testing.T) {
+	b := newFixture(t)
+	rc := b.open("a", 1)
+	b.up(intake.Session{Persistent: true})
+	b.send(q1(1, "a", "1", "a"))
+	rc.one()
+	b.send(q1(2, "a", "2", "a"), q1(3, "a", "3", "a"), q0("a", "0", "a"))
+	rc.Drain()
+	b.send(q1(4, "a", "4", "a"))
+	list, _ := rc.receiveUntil(io.EOF)
+	want(t, "deliveries", texts(list), []string{"a 0"})
+	want(t, "acks", b.takeAcks(), none)
+}
+
 func TestStoppedReceiversQueueGoesToTheOthers(t *testing.T) {
 	b := newFixture(t)
 	x, y := b.open("a", 1), b.open("a", 1)

@@ -3,10 +3,12 @@
 package intake_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-zeromq/zmq4"
 
@@ -163,5 +165,55 @@ func TestStopWithManyPeers(t *testing.T) {
 	}
 	if got := b.in.Undelivered().Messages + <-received; got != 2*peers {
 		t.Errorf("%d messages were received or left, want %d", got, 2*peers)
+	}
+}
+
+// expectEnd fails the test unless Receive returns io.EOF, although it has no room.
+func (b *fixture) expectEnd() {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
+	defer cancel()
+	if _, err := b.in.Receive(ctx, pluginapi.Room{}); !errors.Is(err, io.EOF) {
+		b.t.Errorf("Receive returns %v, want io.EOF", err)
+	}
+}
+
+func TestDrainDeliversUntilTheSenderCloses(t *testing.T) {
+	b := listen(t, zmq4.Pull, intake.Options{}, nil)
+	p := b.dial(zmq4.Push, "")
+	p.send("jobs", "p 0")
+	waittest.Until(t, "the peer has messages ready", func() bool { return b.in.Ready() == 1 })
+	b.in.Drain(time.Hour)
+	if _, err := p.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the peer read %v, want EOF", err)
+	}
+	p.send("jobs", "p 1")
+	p.nc.Close()
+	inOrder(t, b.texts(2, unlimited))
+	b.expectEnd()
+}
+
+func TestDrainGivesUpOnASilentPeer(t *testing.T) {
+	b := listen(t, zmq4.Pull, intake.Options{}, nil)
+	b.dial(zmq4.Push, "").send("jobs", "p 0")
+	b.texts(1, unlimited)
+	b.in.Drain(time.Millisecond)
+	b.expectEnd()
+}
+
+// A requester stays connected for its replies, so there is no disconnect to wait for.
+func TestDrainDoesNotWaitForRequesters(t *testing.T) {
+	b := listen(t, zmq4.Router, intake.Options{Source: intake.Source{ReplyTo: true}}, nil)
+	p := b.dial(zmq4.Dealer, "a")
+	p.send("sum", "p 0", "p 1")
+	waittest.Until(t, "the peer has messages ready", func() bool { return b.in.Ready() == 1 })
+	b.in.Drain(time.Hour)
+	inOrder(t, b.texts(2, unlimited))
+	b.expectEnd()
+	p.write(zmtp.AppendPing(nil, 0, nil))
+	var f zmtp.Frames
+	p.next(&f)
+	if f.Command != zmtp.CommandPong {
+		t.Errorf("a PING is answered with %s", f.Command)
 	}
 }
