@@ -5,6 +5,7 @@ package mqtt_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -66,6 +67,37 @@ func TestUnackedMessageIsRedeliveredAfterPluginCrash(t *testing.T) {
 	killPlugin(t, s.Log.Lines(" pid=")[0])
 	servicetest.Expect(t, "after the crash", s.AwaitRuns(1), "orders 1 x")
 	s.Stop()
+}
+
+func TestShutdownHandlesQoS0MessagesBehindAFullWindow(t *testing.T) {
+	t.Parallel()
+	const window = 4
+	broker := embed(t, false)
+	s := servicetest.NewLossless(t)
+	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor("mqtt://"+broker.address, clientID)))
+	release := make(chan struct{})
+	s.Handle(in.Subscription("orders", host.Window(window, 1<<20)), func(*host.Message[[]byte]) error {
+		<-release
+		return nil
+	}, host.DeadLetterTo(in.To("dead")))
+	s.Handle(in.Subscription("marker"), servicetest.Always(nil), host.Lossy())
+	s.Start()
+	for i := range 2 * window {
+		broker.publish("orders", fmt.Sprint(i))
+	}
+	servicetest.Expect(t, "before the shutdown", s.AwaitStarted(1), "orders 1 0")
+	if err := broker.server.Publish("orders", []byte("volatile"), false, 0); err != nil {
+		t.Fatal(err)
+	}
+	broker.publish("marker", "x") // it follows the others on the connection
+	s.AwaitStarted(1)
+	s.Cancel()
+	s.Log.Await(t, "host is shutting down")
+	close(release)
+	s.ExpectCleanExit()
+	if runs := s.RemainingRuns(); !slices.Contains(runs, "orders 1 volatile") {
+		t.Errorf("got the runs %q, want one of the QoS 0 message", runs)
+	}
 }
 
 func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {

@@ -113,7 +113,9 @@ func (rc *Receiver) clearBatch() {
 func (rc *Receiver) fill(room pluginapi.Room) {
 	in, size := rc.in, 0
 	for len(rc.box.items) > 0 && len(rc.batch) < min(room.Messages, maxBatch) && int64(size) < room.Bytes {
-		if next := &rc.box.items[0]; in.undecided(next.handle) || size > 0 && size+next.size > frameBytes {
+		next := &rc.box.items[0]
+		// Drain keeps only messages that end with this process, so they do not wait for a reconnect.
+		if !rc.draining && in.undecided(next.handle) || size > 0 && size+next.size > frameBytes {
 			return
 		}
 		it := rc.box.remove(0)

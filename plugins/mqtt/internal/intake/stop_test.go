@@ -61,6 +61,18 @@ func TestDrainDeliversOnlyWhatTheBrokerWouldNotRedeliver(t *testing.T) {
 	want(t, "acks", b.takeAcks(), none)
 }
 
+func TestDrainDoesNotWaitForAReconnect(t *testing.T) {
+	b := newFixture(t)
+	rc := b.open("a", 1)
+	b.up(intake.Session{})
+	b.send(q1(1, "a", "1", "a"))
+	b.down()
+	rc.Drain()
+	list, _ := rc.receiveUntil(io.EOF)
+	want(t, "deliveries", texts(list), []string{"a 1"})
+	rc.mustAck(list...)
+}
+
 func TestStoppedReceiversQueueGoesToTheOthers(t *testing.T) {
 	b := newFixture(t)
 	x, y := b.open("a", 1), b.open("a", 1)
