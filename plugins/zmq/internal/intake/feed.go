@@ -67,7 +67,12 @@ func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 func (f *feed) useBudget(stop <-chan struct{}) {
 	f.reader.SetBudget(zmtp.BudgetOptions{
 		Budget: f.in.budget, Done: f.peer.Context().Done(), Stop: stop, Disconnect: f.peer.Close,
-		OnWait: func(d time.Duration) { f.peer.KeepAlive(d, false) },
+		OnWait: func(d time.Duration) {
+			f.peer.KeepAlive(d, false)
+			if stop != nil && monitor.Closed(f.in.draining) { // a wait for memory is not the peer's silence
+				f.awaitsMore(d)
+			}
+		},
 	})
 }
 
@@ -80,7 +85,7 @@ func (f *feed) serve() error {
 		}
 	}
 	for {
-		if monitor.Closed(f.in.draining) && !f.awaitsMore() {
+		if monitor.Closed(f.in.draining) && !f.awaitsMore(0) {
 			return nil
 		}
 		if err := f.fill(); err != nil {

@@ -65,7 +65,7 @@ type Intake struct {
 	feeds          map[*feed]struct{}
 	ready          readyList
 	loopback       loopback
-	loopbackStreak int // the number of loopback messages delivered in a row ahead of the peers' messages
+	loopbackStreak int           // the number of loopback messages delivered in a row ahead of the peers' messages
 	patience       time.Duration // how long a peer may stay silent after Drain; 0 before Drain
 	stopped        bool
 	undelivered    Undelivered

@@ -65,13 +65,14 @@ func (f *feed) askToStop() {
 }
 
 // awaitsMore reports whether a draining feed should read again, and limits the wait for that read.
-func (f *feed) awaitsMore() bool {
+// The read may begin as late as delay from now.
+func (f *feed) awaitsMore(delay time.Duration) bool {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
 	if f.in.stopped || f.in.opts.Source.ReplyTo {
 		return false
 	}
-	return f.peer.Conn.NetConn().SetReadDeadline(time.Now().Add(f.in.patience)) == nil
+	return f.peer.Conn.NetConn().SetReadDeadline(time.Now().Add(delay+f.in.patience)) == nil
 }
 
 // drained reports whether Drain was called, and nothing is left to deliver.
