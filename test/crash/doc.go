@@ -16,6 +16,9 @@
 // Fixed scenarios cover a burst of due retries, attempt limits across restarts, and a message
 // that crashes the host. Brokers keep their default queue limits.
 //
+// One table restarts a service gracefully in the middle of a backlog, on every transport and with default
+// settings. No message may be lost, and KeepOrder must hold.
+//
 // A further run has three replicas that share a PostgreSQL journal and read from Pulsar. Under load
 // it kills replicas permanently, shuts them down, freezes or isolates them past their lease, and
 // crashes the database. No message may be lost. Keys must stay in order, except that a frozen

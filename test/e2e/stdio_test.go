@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -144,4 +145,80 @@ func TestOnlyTheStdioPluginHoldsThePipes(t *testing.T) {
 	if rest, err := io.ReadAll(out); err != nil || len(rest) > 0 {
 		t.Errorf("standard output ends with %q, %v", rest, err)
 	}
+}
+
+// A service has far more input than it can handle. With a shutdown timeout of an hour, it exits only if it stops reading.
+func TestShutdownWithUnreadInput(t *testing.T) {
+	t.Parallel()
+	const unfinished = 5 // the exit status
+	for name, tt := range map[string]struct {
+		journal, lossy bool
+		input          func(*testing.T) *os.File
+		timeout        string
+		status         int
+	}{
+		"a filter stops reading":                    {input: endlessInput, timeout: "1h", status: unfinished},
+		"a lossy filter succeeds":                   {lossy: true, input: endlessInput, timeout: "1h"},
+		"a journal does not store a file":           {journal: true, input: longFile, timeout: "1h", status: unfinished},
+		"a journal gives up on a writer that stays": {journal: true, input: endlessInput, timeout: "1s", status: unfinished},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			service := fmt.Sprintf(`
+endpoints: {pipe: {transport: pipe, stdio: true}}
+subscriptions: [{from: pipe, name: orders, lossy: %t, retry: local, max_attempts: 1, exec: {command: [sh, -c, "echo >> runs; sleep 0.02"]}}]
+`, tt.lossy)
+			if tt.journal {
+				service += fmt.Sprintf("journal: {path: %q}\n", filepath.Join(dir, "journal.db"))
+			}
+			input := tt.input(t)
+			defer input.Close()
+			file := filepath.Join(dir, "service.yaml")
+			if err := os.WriteFile(file, []byte(service), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			p := startProgram(t, file, []string{"--drain-limit", tt.timeout}, func(c *exec.Cmd) { c.Stdin, c.Dir = input, dir })
+			waittest.Until(t, "a handler runs", func() bool { return lineCount(filepath.Join(dir, "runs")) > 0 })
+			p.signal(syscall.SIGTERM)
+			if got := p.status(); got != tt.status {
+				t.Errorf("got status %d, want %d", got, tt.status)
+			}
+			if tt.status != 0 && len(p.log.containing("WARN", "host stopped", "messages were lost")) != 1 {
+				t.Error("the last error does not report the lost messages")
+			}
+		})
+	}
+}
+
+// manyLines take TestShutdownWithUnreadInput more than half an hour to handle.
+var manyLines = bytes.Repeat([]byte("x\n"), 100_000)
+
+// endlessInput returns a pipe that is written until it is closed.
+func endlessInput(t *testing.T) *os.File {
+	input, feed, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer feed.Close()
+		for {
+			if _, err := feed.Write(manyLines); err != nil {
+				return
+			}
+		}
+	}()
+	return input
+}
+
+func longFile(t *testing.T) *os.File {
+	path := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(path, manyLines, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	input, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return input
 }
