@@ -202,7 +202,7 @@ func (e *AbandonedError) fix() string {
 		fixes = append(fixes, "make handlers return when their context is cancelled")
 	}
 	if all.Lost > 0 {
-		fixes = append(fixes, "stop the senders before this service, and its receivers after it")
+		fixes = append(fixes, "let the input end or stop its senders before this service, and stop receivers after it")
 	}
 	if all.Unresponsive {
 		fixes = append(fixes, "check whether the plugin is suspended or blocked")

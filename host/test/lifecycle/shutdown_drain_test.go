@@ -194,7 +194,7 @@ func TestShutdownWithoutAJournalHandlesTheBacklogUnlessItIsLossy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &socket{t: t}
-				s.start(taking(10*time.Millisecond), tt.rule)
+				s.start(taking(100*time.Millisecond), tt.rule)
 				s.send(500, "a")
 				if _, err := s.stop(); err != nil || (len(s.handled) == 500) != tt.handlesAll {
 					t.Errorf("shutdown handled %d messages and returned %v", len(s.handled), err)

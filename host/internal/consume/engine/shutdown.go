@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// intakeTimeout replaces a missing shutdown timeout for a draining plugin, whose senders may never close.
+	// intakeTimeout replaces a missing shutdown timeout while a plugin drains into the journal. Its senders
+	// may never close, and would fill the disk.
 	intakeTimeout = 20 * time.Second
 	// endTimeout limits how long to wait for the plugin after a Stop request, and after half-closing the stream.
 	endTimeout = 5 * time.Second
@@ -49,13 +50,20 @@ func (c *Consumer) StopIntake() {
 func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	c.StopIntake()
 	left := intakeTimeout
-	if deadline, ok := ctx.Deadline(); ok {
+	deadline, limited := ctx.Deadline()
+	if limited {
 		left = time.Until(deadline)
 		defer c.after(left*3/4, c.cancelIfDraining).Stop()
 		defer c.after(left-stream.CancelLead(left), c.cancelHandlers).Stop()
 	}
 	defer c.after(left/2, c.dispatcher.RescueAll).Stop()
-	c.endStream(ctx, left-stream.CancelLead(left))
+	if limited || c.executor.CanStore() {
+		defer c.after(left-stream.CancelLead(left), c.stopDraining).Stop()
+	}
+	_ = c.mu.Wait(ctx, func() bool { return !c.source.Draining() })
+	stopping, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
+	_ = c.mu.Wait(stopping, func() bool { return !c.source.Delivering() }) // a silent plugin must not block shutdown
 	if c.mu.Wait(ctx, func() bool { return c.executor.Idle() && c.dispatcher.Empty() }) != nil {
 		c.locked(func() { c.dispatcher.Enter(settlement.TimedOut) })
 	}
@@ -99,16 +107,11 @@ func (c *Consumer) cancelIfDraining() {
 	}
 }
 
-// endStream waits for the plugin's last delivery. It lets the plugin drain for the given time.
-func (c *Consumer) endStream(ctx context.Context, drainFor time.Duration) {
-	draining, cancel := context.WithTimeout(ctx, drainFor)
-	defer cancel()
-	if c.mu.Wait(draining, func() bool { return !c.source.Draining() }) != nil {
-		c.locked(c.source.Stop)
+func (c *Consumer) stopDraining() {
+	if c.source.Draining() {
+		c.source.Stop()
+		c.mu.Notify()
 	}
-	stopping, cancel := context.WithTimeout(ctx, endTimeout)
-	defer cancel()
-	_ = c.mu.Wait(stopping, func() bool { return !c.source.Delivering() }) // a silent plugin must not block shutdown
 }
 
 func (c *Consumer) closeStream(ctx context.Context) {
