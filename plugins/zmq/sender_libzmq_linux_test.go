@@ -21,7 +21,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// sendToBusyReceiver sends 1,150 messages over ipc to a PULL socket that holds 1,000. Once it is told
+// sendToBusyReceiver sends 1,030 messages over ipc to a PULL socket that holds 1,000. The rest fill less than a
+// quarter of the socket buffer, above which Linux can block the sender. Once it is told
 // to, the receiver works for longer than linger, reads them all, and says "all".
 func sendToBusyReceiver(t *testing.T) (*fixture, *zmqtest.Peer) {
 	t.Helper()
@@ -31,13 +32,13 @@ s.bind(arg[0])
 say(arg[0])
 hear()
 time.sleep(2)
-for i in range(1150):
+for i in range(1030):
     s.recv_multipart()
 say("all")
 hear()
 `, "ipc://"+tempdir.Short(t)+"/s")
 	b := connect(t, dials(settings.PatternQueue, receiver.Line()), pluginapi.Usage{})
-	for range 1150 {
+	for range 1030 {
 		b.mustPublish(servicetest.Message("jobs", strings.Repeat("x", 500)))
 	}
 	return b, receiver
