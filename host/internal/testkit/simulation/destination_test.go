@@ -101,7 +101,7 @@ type slowQueue struct {
 }
 
 // checkDeliveryLimit checks that waiting never used up a message's delivery limit, at which a real broker
-// would discard it. It skips messages that were redelivered because of a crash or a lost connection.
+// would discard it. It skips messages whose deliveries a fault may have used up.
 func (w *world) checkDeliveryLimit(x *excuses) {
 	limit := w.source().MaxDeliveries
 	if limit > 0 && w.source().leased {
@@ -113,7 +113,7 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 	}
 	for _, m := range w.inputs() {
 		name := nameIn(m.Payload)
-		if x.isDisrupted(w.timeInQueue(x, m.Message)) {
+		if x.mayUseUpDeliveries(w.timeInQueue(x, m.Message)) {
 			continue
 		}
 		w.tally.add(checkDeliveries, name)

@@ -118,13 +118,31 @@ func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 	return counts, givenUp
 }
 
-// checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal and
-// local retries, a graceful restart must not cause that, unless the plugin logs that it interrupted a fetch.
-func (w *world) checkGivenUp(x *excuses) {
+// mayUseUpDeliveries reports whether the faults of a period may take a message to the source's delivery limit.
+// A journal with local retries stores the message at a graceful restart, and when it returns after a kill. Only a
+// second kill can strike before that.
+func (x *excuses) mayUseUpDeliveries(during span) bool {
+	w := x.w
 	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Route == "default" && !w.Lossy)
-	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }
+	kills := 0
+	for _, s := range w.injected {
+		switch {
+		case !s.disrupts(), !s.overlaps(during):
+		case rescues && s.kind == restart:
+		case rescues && s.kind == kill:
+			kills++
+		default:
+			return true
+		}
+	}
+	return kills > 1
+}
+
+// checkGivenUp checks that a leased message reaches its delivery limit only through a fault. A restart may
+// also cause that if the plugin logs that it interrupted a fetch.
+func (w *world) checkGivenUp(x *excuses) {
 	for _, m := range w.messages {
-		if x.hadFault(span{m.at, forever}, usesDelivery) {
+		if x.mayUseUpDeliveries(span{m.at, forever}) {
 			continue
 		}
 		w.tally.add(checkDeliveries, m.name())

@@ -40,6 +40,8 @@ func (x *excuses) mayStartLate(name string) bool {
 		return x.isDisrupted(waiting)
 	case w.Order != "keep" && w.stored[name] && s.MaxDeliveries > 0: // near the delivery limit, shutdown stores an unstarted message as a retry
 		return x.isDisrupted(waiting)
+	case w.Order != "keep" && w.stored[name] && s.Unsettled == core.UnsettledLost: // so does a shutdown that has no time to run it
+		return x.hadFault(waiting, func(f fault) bool { return f.kind == restart })
 	case s.Order != core.OrderNone, w.locksKeys():
 		return false
 	}

@@ -66,13 +66,19 @@ func (x *excuses) mayLose(name string) bool {
 
 // mayLoseToCrash reports whether the guarantees allow a crash to lose the message. The simulated broker never
 // loses data, so each disruption counts as a crash of the host or its plugin.
+//
+// With a journal, a graceful restart may lose only the messages that are sent while it lasts, because the memory
+// transport is no pluginapi.Drainer.
 func (x *excuses) mayLoseToCrash(name string) bool {
 	w := x.w
 	atRisk := slices.ContainsFunc(w.guarantees, func(g core.Guarantee) bool {
 		ours := g.Crash != core.PartySourceBroker && g.Crash != core.PartyTargetBroker
 		return g.MayLose && ours && (g.Stage == core.StageInFlight || w.runs[name] > 0 || !w.byName[name].hasHandler())
 	})
-	return atRisk && !w.survivesCrashes() && x.isDisrupted(span{x.lives[name].published, forever})
+	crashes := func(f fault) bool { return f.disrupts() && (f.kind != restart || w.Journal == "none") }
+	sent := x.lives[name].published
+	struck := x.hadFault(span{sent, forever}, crashes) || x.isDisrupted(span{sent, sent + maxLatency})
+	return atRisk && !w.survivesCrashes() && struck
 }
 
 // mayLoseToDestination reports whether a broken destination may lose a message. That needs a source without
