@@ -132,6 +132,48 @@ func TestMoveStoresMessagesWhateverHoldsUpTheirHandler(t *testing.T) {
 	}
 }
 
+func TestMoveStoresMessagesThatWaitedForCrashDetection(t *testing.T) {
+	for name, register := range map[string]func(*movingGroup, *host.Subscription){
+		"single":    func(g *movingGroup, s *host.Subscription) { g.returning(nil)(s) },
+		"key order": func(g *movingGroup, s *host.Subscription) { g.returning(nil, host.ByKey(), host.KeepOrder())(s) },
+		"batch": func(g *movingGroup, s *host.Subscription) {
+			host.HandleBatch(s, 1, time.Minute, func(context.Context, []*rig.RawMessage) []error {
+				g.handled.Add(1)
+				return nil
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newMovingGroup(t)
+				var marks rig.Blocker
+				s, in := g.newReplica(marks.Failing(memjournal.CallCrashMark, nil), hosttest.Kafka())
+				register(g, in.Subscription("orders"))
+				s.Serve(t)
+				g.crashAnotherReplica()
+				marks.Store(true)
+				g.publish(10)
+				g.begin(0)
+				marks.Heal()
+				g.expectStored(s, 10)
+			})
+		})
+	}
+}
+
+// crashAnotherReplica makes the next messages suspects of a crash.
+func (g *movingGroup) crashAnotherReplica() {
+	j := g.db.Open("crashed", nil)
+	s := rig.NewService(host.WithJournal(j))
+	host.Handle(rig.AttachMemory(s.Host, "other", memtest.Broker(g.t), settings.Settings{}).Subscription("orders"), rig.Acks)
+	time.AfterFunc(time.Second, func() {
+		j.Kill()
+		s.Abort()
+	})
+	_ = s.Run(g.t.Context()) // Run returns an error after a crash
+	time.Sleep(time.Minute)
+}
+
 func TestMoveKeepsTheEndOfASnooze(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newMovingGroup(t)

@@ -211,6 +211,13 @@ func (w *worker) handleBatch() {
 	if w.leave == nil {
 		w.leave = d.executor.EnterBatch()
 	}
+	if w.leave != nil { // as in open
+		b.members[0].s.CancelIfReassigned()
+	}
+	if w.reassigned() {
+		w.settleBatch()
+		return
+	}
 	w.call = callBatch
 	n := d.c.Batch.Handle(w.ctx, b.deliveries, b.results)
 	w.call = callNone

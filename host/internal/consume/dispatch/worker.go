@@ -163,7 +163,7 @@ func (w *worker) open() (run bool) {
 	if w.s.Open() {
 		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
 	}
-	if w.leave != nil && w.d.c.KeepOrder { // the process may have frozen during Isolate, and lost the key
+	if w.leave != nil { // Isolate can take long, and the process may have frozen meanwhile
 		w.s.CancelIfReassigned()
 	}
 	return run

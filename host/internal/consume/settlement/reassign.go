@@ -23,6 +23,7 @@ var (
 	errHandoverTimeout = fmt.Errorf("%w: a rebalance cannot wait any longer for its handler", ErrReassigned)
 	errTaken           = fmt.Errorf("%w: the broker may have given it to another replica", ErrReassigned)
 	errOwnershipEnded  = fmt.Errorf("%w: this replica may no longer own its key", ErrReassigned)
+	errMoving          = fmt.Errorf("%w: its endpoint is moving to another broker", ErrReassigned)
 )
 
 // ownershipWatch fires when the ownership of a running delivery may have run out.
@@ -41,12 +42,16 @@ func (a *attempt) Run(cancel func(cause error)) {
 	}
 }
 
-// CancelIfReassigned cancels the handler if its message may now belong to another replica. It does not wait
-// for the timer, which after a process freeze may fire later than the worker wakes.
+// CancelIfReassigned cancels a handler that is about to start, if a move has begun or its message may now belong to
+// another replica. It does not wait for the timer, which after a process freeze may fire later than the worker wakes.
 func (a *attempt) CancelIfReassigned() {
 	a.e.Lock.Lock()
 	defer a.e.Lock.Unlock()
-	if err := a.reassigned(); err != nil && a.cancel != nil {
+	err := a.reassigned()
+	if a.e.tally.moving {
+		err = errMoving
+	}
+	if err != nil && a.cancel != nil {
 		a.cancel(err)
 		a.cancel = nil
 	}
