@@ -200,6 +200,9 @@ func (q *Queue) groupBytes() (n int64) {
 
 // due returns when the destination's waiting entries may be claimed. probeDelay is the result of Target.ProbeDelay.
 func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
+	if probeDelay > 0 && !g.failing && g.entries == 0 { // no claimed entry can fail and reset the limit
+		g.limit = 1
+	}
 	g.failing = probeDelay > 0
 	switch {
 	case g.entries == 0 || g.failing:
