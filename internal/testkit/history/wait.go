@@ -19,6 +19,7 @@ type Span struct{ From, To time.Duration }
 // Activity is a handler run, or the time from the opening of a circuit until it closes.
 type Activity struct {
 	Process string
+	Message string // empty for a circuit
 	Span
 }
 
@@ -57,7 +58,7 @@ type Patience struct {
 func CheckWaits(events []Event, p Promises, patience Patience) (checked []string, violations []Violation) {
 	c := &waitChecker{checker: newChecker(events, p), Patience: patience}
 	for _, r := range c.runs {
-		c.activities = append(c.activities, Activity{r.process, c.span(r.start, r.end)})
+		c.activities = append(c.activities, Activity{r.process, r.name, c.span(r.start, r.end)})
 	}
 	for i, e := range events {
 		if e.Kind == Joined {
@@ -113,7 +114,7 @@ func (c *waitChecker) followProcess(joined int) {
 			workers, since = 1, max(since, probeAt)
 		}
 		if e.At-since > c.Limit && !frozen && c.callsBefore(process, i) < workers {
-			c.idle = append(c.idle, Activity{process, Span{since, e.At}})
+			c.idle = append(c.idle, Activity{Process: process, Span: Span{since, e.At}})
 		}
 		since = e.At
 		switch e.Kind {
@@ -123,7 +124,7 @@ func (c *waitChecker) followProcess(joined int) {
 			probeAt = e.At + e.Pause
 			if outage < 0 {
 				outage = len(c.outages)
-				c.outages = append(c.outages, Activity{process, Span{e.At, never}})
+				c.outages = append(c.outages, Activity{Process: process, Span: Span{e.At, never}})
 			}
 		case Closed, Killed:
 			if outage >= 0 {

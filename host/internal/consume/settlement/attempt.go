@@ -239,8 +239,12 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 		return nil, false
 	}
 	alone := crashes == crash.Limit-1
-	if err == nil {
-		leave, err = watch.Enter(a.e.running, alone)
+	switch {
+	case err != nil:
+	case alone:
+		leave, err = watch.EnterAlone(a.e.running, a.Delivery.ID())
+	default:
+		leave, err = watch.Enter(a.e.running)
 	}
 	// The waits can be long, so the message may belong to another replica by now.
 	run = (err == nil || !a.item.Returns()) && a.item.Void() != core.VoidReturns && !a.takenOver()
@@ -276,7 +280,7 @@ func (a *attempt) unmarkBefore(leave func()) func() {
 // calls leave, unless it is nil, when the handler has returned.
 func (e *Executor) EnterBatch() (leave func()) {
 	if e.o.Crashes.Active() {
-		leave, _ = e.o.Crashes.Enter(e.running, false) // at shutdown the batch runs at once
+		leave, _ = e.o.Crashes.Enter(e.running) // at shutdown the batch runs at once
 	}
 	return leave
 }

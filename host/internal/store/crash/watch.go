@@ -105,19 +105,21 @@ func (w *Watch) Crashes(ctx context.Context, messageID string) (int, error) {
 	return w.g.marks.crashes(ctx, w.prefix+messageID)
 }
 
-// Enter waits until a handler may be called, alone or alongside others. It fails if ctx ends first.
+// Enter waits until a handler may be called alongside others. It fails if ctx ends first.
 // Call leave when the handler has returned.
-func (w *Watch) Enter(ctx context.Context, alone bool) (leave func(), err error) {
+func (w *Watch) Enter(ctx context.Context) (leave func(), err error) {
 	gate := w.g.gate
-	if alone {
-		lograte.Log(w.g.log, slog.LevelWarn, core.LogCrash, "a message that may crash the host must run alone; all other handlers wait",
-			"endpoint", w.at.Endpoint, "subscription", w.at.Name)
-		return gate.enterAlone(ctx)
-	}
 	if err := gate.enter(ctx); err != nil {
 		return nil, err
 	}
 	return gate.leave, nil
+}
+
+// EnterAlone is Enter for a message that must run alone.
+func (w *Watch) EnterAlone(ctx context.Context, messageID string) (leave func(), err error) {
+	lograte.Log(w.g.log, slog.LevelWarn, core.LogCrash, "a message that may crash the host must run alone; all other handlers wait",
+		"endpoint", w.at.Endpoint, "subscription", w.at.Name, "message_id", messageID)
+	return w.g.gate.enterAlone(ctx)
 }
 
 // Mark writes a mark with the count crashes+1. That count stands if the host crashes before deleting it.

@@ -94,21 +94,5 @@
 //
 // # Known failures
 //
-// Eight rare cases fail a check. None loses or reorders a message.
-//
-//   - After a long freeze, a message reaches the host with little of its lease left. The lease can
-//     end before the host extends it, and the key then waits for one more lease (seed 4006369).
-//   - One gateway replica is disconnected while another's link is silent. They disagree on what an
-//     entry waits for, and rewrite it about twice a second (seed 7119).
-//   - Two gateway replicas read entries more often than their probes explain during an outage (seeds 1102304
-//     and 904838605).
-//   - On a very slow link, two gateway replicas' probes wait behind their own duplicates (seed 5300662).
-//   - Without a journal, a message whose dead letter is refused can go to another replica each minute.
-//     Each reports a problem, but none reports a stall in time (seed 500363).
-//   - A partition moves while its handler hangs in an inbox transaction. The new owner's only worker waits
-//     for that transaction's lock, which the history does not show (seed 984999717).
-//   - A partition moves under a tiny memory budget, and the new owner's inbox skips duplicates one by one.
-//     The history does not show that work either (seed 984997434).
-//   - Without KeepOrder, a replica freezes while its workers look up crash marks, and a move counts it as
-//     dead. When it wakes, those workers run their messages, which the move has stored too (seed 316046295).
+// The table in known_test.go has the seeds that have failed, and marks those that still can.
 package simulation

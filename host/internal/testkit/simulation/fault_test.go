@@ -206,6 +206,9 @@ func (p *process) journalFault(d dice, call memjournal.Call) fault {
 // callJournal implements memjournal.Link.
 func (p *process) callJournal(ctx context.Context, call memjournal.Call, transact func()) error {
 	p.trigger(call)
+	if call == memjournal.CallBeginInbox {
+		p.w.locked(func() { p.w.inboxLookups = append(p.w.inboxLookups, start{p.name, p.w.now()}) })
+	}
 	d := p.dice.of(string(call)).at(int(p.w.now()))
 	f := p.journalFault(d.of("fault"), call)
 	var delay time.Duration

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
@@ -47,6 +46,7 @@ type arrival struct {
 type offline struct {
 	since    time.Duration
 	accesses int // reads and rewrites of journal entries later than returnTime after the disconnect
+	emptied  int // how often another replica has emptied the journal; the next entry is then a probe
 }
 
 type problem struct {
@@ -113,6 +113,7 @@ func (g *gateway) journalChanged(c memjournal.Change) {
 	case memjournal.Removed:
 		g.entries--
 		r.entries--
+		g.noteIfEmptied()
 	case memjournal.DeadLettered:
 		r.deadLettered = true
 		g.movedAt = g.now() // the next message of its key can start only now
@@ -122,6 +123,14 @@ func (g *gateway) journalChanged(c memjournal.Change) {
 		g.countAccess(r, by.offline)
 	default:
 		g.countAccess(r, by.offline)
+	}
+}
+
+func (g *gateway) noteIfEmptied() {
+	for _, replica := range g.replicas {
+		if o := replica.offline; o != nil && g.entries == 0 {
+			o.emptied++
+		}
 	}
 }
 
@@ -174,7 +183,7 @@ func (g *gateway) goOnline(replica *gatewayReplica) {
 	}
 	length := g.now() - replica.offline.since
 	groups := 1 + min(len(g.Forbidden), 1) + len(g.Breaking) // a topic that has failed is probed separately
-	probes := groups * (1 + int(length/probeInterval) + len(g.Stops))
+	probes := groups * (1 + int(length/probeInterval) + len(g.Stops) + replica.offline.emptied)
 	if n := replica.offline.accesses; n > probes*accessesPerTry {
 		g.fail(checkQuiet, nil, "entries were read or rewritten %d times in %v offline, which allows %d probes", n, length, probes)
 	}
@@ -202,9 +211,10 @@ func (u *uplink) watchDrain() {
 	})
 }
 
-// sendsStored reports whether the replica's plugin has the publish of a journaled message.
+// sendsStored reports whether the replica's plugin has the publish of a journaled message. Its entry may be
+// gone, if a duplicate has been confirmed.
 func (replica *gatewayReplica) sendsStored() bool {
-	return replica.uplink != nil && slices.ContainsFunc(replica.uplink.pending(), func(p *post) bool { return p.entries > 0 })
+	return replica.uplink != nil && slices.ContainsFunc(replica.uplink.pending(), func(p *post) bool { return p.entries > 0 || p.fromJournal })
 }
 
 // countRefusal notes that the remote broker has refused a publish. That must use an attempt and start a backoff,
@@ -417,10 +427,10 @@ func (g *gateway) tally() tally {
 	return t
 }
 
-// report describes the first failure of each check.
-func (g *gateway) report() string {
-	var report strings.Builder
-	fmt.Fprintf(&report, "gateway: %+v\n%d messages made %d arrivals\n", g.gatewayPlan, g.Messages, len(g.arrivals))
+// result lists the first failure of each check.
+func (g *gateway) result() result {
+	r := result{messages: g.Messages, applied: g.tally(), events: g.events}
+	r.scenario = fmt.Sprintf("gateway: %+v\n%d messages made %d arrivals\n", g.gatewayPlan, g.Messages, len(g.arrivals))
 	for _, c := range append(slices.Clone(checks), checkDirect) {
 		if len(g.problems[c]) == 0 {
 			continue
@@ -429,7 +439,8 @@ func (g *gateway) report() string {
 		if first.about != nil {
 			name = first.about.name()
 		}
-		fmt.Fprintf(&report, "problem: %q failed %d times: %s\n%s\n", c, len(g.problems[c]), first.text, excerpt(g.events[:first.events], name))
+		headline := fmt.Sprintf("problem: %q failed %d times: %s\n", c, len(g.problems[c]), first.text)
+		r.failures = append(r.failures, headline+excerpt(g.events[:first.events], name))
 	}
-	return report.String() + wholeHistory(g.events)
+	return r
 }

@@ -412,8 +412,8 @@ func TestGatewaySurvivesADayOffline(t *testing.T) {
 func testGateway(t *testing.T, p gatewayPlan) {
 	economize(t)
 	synctest.Test(t, func(t *testing.T) {
-		if g := runGateway(p); len(g.problems) > 0 {
-			t.Error(g.report())
+		if r := runGateway(p).result(); len(r.failures) > 0 {
+			t.Error(r.report())
 		}
 	})
 }

@@ -261,6 +261,7 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 	w.activeUntil = max(w.activeUntil, w.now()+r.delay)
 	w.noteDelay(r.name, r.delay)
 	w.noteLostTransaction(r)
+	w.noteNameUse(r)
 	if interruption != nil {
 		r.err, r.snooze = interruption, false
 	}

@@ -28,7 +28,7 @@ type lossRules struct {
 // withLossRules makes c lossy, or else adds what a host needs to keep every message.
 func (c config) withLossRules(d dice) config {
 	switch {
-	case !c.Defaults && d.of("lossy").chance(lossyShare):
+	case c.Lossy, !c.Defaults && d.of("lossy").chance(lossyShare):
 		c.Lossy = true
 	case c.Journal == "none":
 		c.replaceJournal(d)

@@ -32,8 +32,7 @@ func drawPartialConfig(d dice) config {
 		c.Replicas, c.Breaker = pick(d.of("replicas"), 2, 2, 3), true
 	} else {
 		c.Workers, c.Breaker = pick(d.of("workers"), 1, 16, 16, 16), false
-		// The hung messages would overdraw a smaller budget, and the host then puts memory before progress.
-		c.Budget = pick[int64](d.of("budget"), 80<<20, 80<<20, 128<<20)
+		c.Budget = pick[int64](d.of("budget"), 64<<20, 64<<20, 128<<20)
 	}
 	c.Session, c.Handover = 0, 0
 	if c.source().group {

@@ -275,7 +275,7 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	case strings.HasPrefix(r.Message, "unstarted messages have reached the broker's delivery limit"):
 		w.unseenGiveUps += count
 	case strings.HasPrefix(r.Message, "a message that may crash the host must run alone"):
-		w.isolating = append(w.isolating, p.name)
+		w.isolations = append(w.isolations, isolation{p.name, id, w.now()})
 	case strings.HasPrefix(r.Message, "broker is unreachable"):
 		w.pluginCouldNotConnect = true
 	case w.Order != "keep" && len(w.failures) > 0 && (code == "L-NACK" || code == "L-UNS"):

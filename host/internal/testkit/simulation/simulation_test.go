@@ -49,11 +49,17 @@ func TestSimulation(t *testing.T) {
 	first := cmp.Or(*firstSeed, 1+rand.IntN(1e9))
 	fmt.Printf("running %d seeds from SEED=%d\n", *seeds, first)
 	var applied shares
-	run := func(name string, seed int, simulate func(*testing.T, int) (int, tally)) {
+	run := func(name string, seed int, simulate func(*testing.T, int) result) {
 		t.Run(fmt.Sprint(name, "=", seed), func(t *testing.T) {
 			// The label names the seed in the stack trace of a panic.
 			pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
-				synctest.Test(t, func(t *testing.T) { applied.add(simulate(t, seed)) })
+				synctest.Test(t, func(t *testing.T) {
+					r := simulate(t, seed)
+					applied.add(r.messages, r.applied)
+					if len(r.failures) > 0 {
+						t.Error(headline(seed, len(r.failures)) + r.report())
+					}
+				})
 			})
 		})
 	}
@@ -69,27 +75,36 @@ func TestSimulation(t *testing.T) {
 	fmt.Print(&applied)
 }
 
-func simulate(t *testing.T, seed int) (messages int, applied tally) {
+// result is the outcome of one run.
+type result struct {
+	messages int
+	applied  tally
+	failures []string
+	scenario string // the configuration and the faults
+	events   []history.Event
+}
+
+func (r *result) report() string {
+	return r.scenario + strings.Join(r.failures[:min(len(r.failures), maxReports)], "\n") + "\n" + wholeHistory(r.events)
+}
+
+func simulate(t *testing.T, seed int) result {
 	d := dice(0).at(seed)
 	if isGateway(d) {
-		g := runGateway(drawGateway(d))
-		if len(g.problems) > 0 {
-			t.Error(headline(seed, len(g.problems)) + g.report())
-		}
-		return g.Messages, g.tally()
+		return runGateway(drawGateway(d)).result()
 	}
-	return simulateWorld(t, seed, d, drawConfig)
+	return simulateWorld(t, d, drawConfig)
 }
 
-func simulateMoves(t *testing.T, seed int) (messages int, applied tally) {
-	return simulateWorld(t, seed, dice(0).at(seed).of("moves"), drawMovingConfig)
+func simulateMoves(t *testing.T, seed int) result {
+	return simulateWorld(t, dice(0).at(seed).of("moves"), drawMovingConfig)
 }
 
-func simulatePartialFault(t *testing.T, seed int) (messages int, applied tally) {
-	return simulateWorld(t, seed, dice(0).at(seed).of("partial"), drawPartialConfig)
+func simulatePartialFault(t *testing.T, seed int) result {
+	return simulateWorld(t, dice(0).at(seed).of("partial"), drawPartialConfig)
 }
 
-func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (messages int, applied tally) {
+func simulateWorld(t *testing.T, d dice, draw func(dice) config) result {
 	c, table := acceptedConfig(t, d, draw)
 	w := newWorld(d, c)
 	w.guarantees = table.Profiles[0].Guarantees
@@ -112,19 +127,15 @@ func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (mess
 	for _, v := range violations {
 		failures = append(failures, v.String())
 	}
-	if len(failures) > 0 {
-		t.Error(w.report(seed, failures, events))
-	}
-	return len(w.messages), w.tally
+	return result{len(w.messages), w.tally, failures, w.scenario(), events}
 }
 
 func headline(seed, failures int) string {
 	return fmt.Sprintf("seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, failures, seed)
 }
 
-func (w *world) report(seed int, failures []string, events []history.Event) string {
+func (w *world) scenario() string {
 	var report strings.Builder
-	report.WriteString(headline(seed, len(failures)))
 	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\nendless fault: %+v\n", w.config, w.load, w.endless)
 	for i, m := range w.moves {
 		fmt.Fprintf(&report, "move %d: %+v\n", i, m)
@@ -132,8 +143,7 @@ func (w *world) report(seed int, failures []string, events []history.Event) stri
 	for _, f := range w.faults {
 		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
 	}
-	fmt.Fprintln(&report, strings.Join(failures[:min(len(failures), maxReports)], "\n"))
-	return report.String() + wholeHistory(events)
+	return report.String()
 }
 
 // wholeHistory returns all events if -history is set.

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
 const (
@@ -64,6 +65,9 @@ func (v *watcher) look() {
 	}) {
 		v.progressAt = w.now()
 	}
+	if w.onlyAcksAreLost(remains) {
+		v.progressAt = w.now()
+	}
 	for _, s := range w.injected {
 		if s.kind == moving {
 			v.progressAt = max(v.progressAt, min(s.ended, w.now()))
@@ -100,6 +104,22 @@ func (v *watcher) look() {
 	if still > intakeSlack {
 		v.checkIntake()
 	}
+}
+
+// onlyAcksAreLost reports whether the hosts have finished all remaining messages, while the broker confirms acks
+// and loses them. No work waits then. The caller holds w.mu.
+func (w *world) onlyAcksAreLost(remains []history.Event) bool {
+	if !slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.kind == lostAcks && s.to == forever }) {
+		return false
+	}
+	finished := make(map[string]bool)
+	for _, e := range w.events {
+		finished[e.Message] = finished[e.Message] || w.makesSafe(e) || e.Outcome == history.Dropped
+	}
+	return !slices.ContainsFunc(remains, func(e history.Event) bool {
+		waits := w.byName[e.Message].hasHandler() && !finished[e.Message]
+		return waits || e.Text != inBroker(memory.Outstanding)
+	})
 }
 
 // recoveredAt returns when the hosts must have noticed the end of a fault. Without a journal, a

@@ -49,6 +49,25 @@ type delay struct {
 	history.Span
 }
 
+// isolation is a host's decision to run a message alone, to find the cause of its crashes.
+type isolation struct {
+	process, message string
+	at               time.Duration
+}
+
+// nameUse is a handler run whose inbox transaction schedules or cancels a name.
+type nameUse struct {
+	name string
+	span
+}
+
+// noteNameUse records a run that has ended. The caller holds w.mu.
+func (w *world) noteNameUse(r handlerRun) {
+	if w.Inbox && r.script.name != "" {
+		w.nameUses = append(w.nameUses, nameUse{r.script.name, span{r.began, w.now()}})
+	}
+}
+
 // noteDelay records that a message need not run for the time d. The caller holds w.mu.
 func (w *world) noteDelay(name string, d time.Duration) {
 	if d > 0 {
@@ -96,6 +115,7 @@ func (x *excuses) explain(wait history.Wait) []history.Span {
 	w := x.w
 	due := w.dueTimes(wait)
 	spans := slices.Concat(due, w.faultTimes(wait), w.finishedTimes(wait), w.haltTimes(wait), w.limitTimes(wait), w.handoverTimes(wait), x.timesElsewhere(wait, dueAt(wait, due)))
+	spans = slices.Concat(spans, w.nameLockTimes(), w.inboxLockTimes(wait), w.inboxLookupTimes(wait), w.isolationTimes(wait))
 	return append(spans, w.aftermaths(wait, spans)...)
 }
 
@@ -154,18 +174,79 @@ func (w *world) haltTimes(wait history.Wait) (spans []history.Span) {
 // hits reports whether a fault of one replica affects the named process.
 func (f fault) hits(process string) bool { return strings.HasPrefix(process, replicaName(f.replica)) }
 
-// limitTimes returns the periods in which other runs held a lock, had to run alone, or used up a window, the
-// memory budget or a shared rate limit.
+// nameLockTimes returns the periods in which a handler had returned, but its commit waited for a running handler
+// that had locked the same schedule name. The worker only seems idle then, and keeps its key.
+func (w *world) nameLockTimes() (spans []history.Span) {
+	for _, holder := range w.nameUses {
+		for _, waiter := range w.nameUses {
+			if waiter.name == holder.name && holder.from <= waiter.to+aftermath && waiter.to < holder.to {
+				spans = append(spans, history.Span{From: waiter.to, To: holder.to})
+			}
+		}
+	}
+	return spans
+}
+
+// inboxLockTimes returns the periods in which the idle process had got a partition whose former owner still ran
+// a message in an inbox transaction. The redelivery waits for that transaction, with a worker and its key.
+func (w *world) inboxLockTimes(wait history.Wait) (spans []history.Span) {
+	for _, r := range wait.Runs {
+		blocks := w.Workers == 1 || w.Order != "none" && keyOf(r.Message) == keyOf(wait.Message)
+		if !w.Inbox || r.Process == wait.Process || !blocks {
+			continue
+		}
+		for _, t := range w.owners.tenures {
+			if t.owner == wait.Process && t.mayHave(w.byName[r.Message]) && r.From <= t.beganAt && t.beganAt < r.To {
+				spans = append(spans, history.Span{From: t.beganAt, To: min(r.To, t.endedAt)})
+			}
+		}
+	}
+	return spans
+}
+
+// inboxLookupTimes returns the moments at which the idle process looked up a message in the inbox. It is working
+// then, but the history has no run if the message is a duplicate.
+func (w *world) inboxLookupTimes(wait history.Wait) (spans []history.Span) {
+	for _, l := range w.inboxLookups {
+		if l.process == wait.Process {
+			spans = append(spans, history.Span{From: l.at, To: l.at})
+		}
+	}
+	return spans
+}
+
+// isolationTimes returns the periods in which a message of the idle process waited for the running handlers, and
+// then ran alone.
+func (w *world) isolationTimes(wait history.Wait) (spans []history.Span) {
+	for _, alone := range w.isolations {
+		if alone.process != wait.Process {
+			continue
+		}
+		for _, r := range wait.Runs {
+			if r.Process != alone.process || r.To < alone.at {
+				continue
+			}
+			isAlone := r.Message == alone.message && r.From >= alone.at
+			if isAlone || r.From <= alone.at+aftermath { // an admitted run starts only after its crash mark is written
+				spans = append(spans, history.Span{From: max(r.From, alone.at), To: r.To})
+			}
+			if isAlone {
+				break
+			}
+		}
+	}
+	return spans
+}
+
+// limitTimes returns the periods in which other runs used up a window, the memory budget or a shared rate limit.
 func (w *world) limitTimes(wait history.Wait) (spans []history.Span) {
 	for _, r := range wait.Runs {
 		switch {
-		case w.Inbox && w.InHandlers: // its transaction locks a schedule name, so other commits wait
-			spans = append(spans, r.Span)
 		case r.Process != wait.Process:
 			if w.SharedRate > 0 { // the wait for a permit begins again
 				spans = append(spans, history.Span{From: r.From, To: r.From})
 			}
-		case w.hasSmallWindow(), slices.Contains(w.isolating, r.Process):
+		case w.hasSmallWindow():
 			spans = append(spans, r.Span)
 		case w.Inbox && w.Batch > 0: // an inbox batch keeps its messages while parts of it run again
 			spans = append(spans, r.Span)

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 )
 
@@ -61,20 +62,22 @@ type world struct {
 	outages       int
 	brokerUpAt    time.Duration // the end of the latest outage
 	injected      []*injectedFault
-	faultsEnded   time.Duration            // when the last fault ended; forever until then
-	activeUntil   time.Duration            // the end of the latest handler run, pause or long retry delay
-	quietUntil    time.Duration            // the end of the latest snooze, which may have become an in-memory retry
-	delayedUntil  time.Duration            // the latest end of a retry delay, a circuit's pause or a dead letter's hold
-	failedWrites  []time.Duration          // the times at which a journal write returned an error
-	runs          map[string]int           // handler runs by message
-	failures      map[string]*failures     // the failures of each message whose handler has failed or snoozed
-	deliveries    map[string]uint32        // the broker's delivery counts at the last checkHistory
-	givenUp       []string                 // the messages that the source has discarded at its delivery limit
-	unseenGiveUps int                      // how many of givenUp never reached a host, according to the plugins' logs
-	stored        map[string]bool          // the messages that have been in the journal
-	overtaken     map[string]bool          // the outbox messages that have lost their place in the order
-	crashSuspects map[string]bool          // the messages that a host has logged as the cause of its crashes
-	isolating     []string                 // the processes that have run a message alone, to find the cause of their crashes
+	faultsEnded   time.Duration        // when the last fault ended; forever until then
+	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
+	quietUntil    time.Duration        // the end of the latest snooze, which may have become an in-memory retry
+	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
+	failedWrites  []time.Duration      // the times at which a journal write returned an error
+	runs          map[string]int       // handler runs by message
+	failures      map[string]*failures // the failures of each message whose handler has failed or snoozed
+	deliveries    map[string]uint32    // the broker's delivery counts at the last checkHistory
+	givenUp       []string             // the messages that the source has discarded at its delivery limit
+	unseenGiveUps int                  // how many of givenUp never reached a host, according to the plugins' logs
+	stored        map[string]bool      // the messages that have been in the journal
+	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
+	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
+	isolations    []isolation
+	inboxLookups  []start
+	nameUses      []nameUse
 	parkDelays    map[string]time.Duration // for each copy in the journal, the longest delay after its latest failed publish
 	unfetchedAt   map[string]time.Duration // for each message, the last time that it was seen at the broker before any replica had fetched it
 	delays        []delay
@@ -370,6 +373,8 @@ func (w *world) isBusy(recorded int) bool {
 		slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
 }
 
+func inBroker(s memory.State) string { return "in the broker, " + s.String() }
+
 // remains returns an event for each unfinished message in the broker, the journal or a host's memory.
 func (w *world) remains() (events []history.Event) {
 	add := func(payload []byte, where string) {
@@ -377,7 +382,7 @@ func (w *world) remains() (events []history.Event) {
 	}
 	for _, s := range w.sites {
 		for _, m := range s.unfinished() {
-			add(m.Payload, "in the broker, "+m.State.String())
+			add(m.Payload, inBroker(m.State))
 		}
 	}
 	contents := w.db.Contents()
