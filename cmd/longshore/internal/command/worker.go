@@ -25,6 +25,8 @@ import (
 const (
 	// exitGrace is how long a worker may take to exit after its input is closed.
 	exitGrace = 5 * time.Second
+	// readPoll is how often a starting worker's input is checked, because a pipe does not report a read.
+	readPoll = 20 * time.Millisecond
 	// maxReply leaves room for the largest payload in base64.
 	maxReply = 2 * maxPayload
 )
@@ -37,35 +39,34 @@ type worker struct {
 	command   *Command
 	cmd       *exec.Cmd
 	terminate context.CancelFunc
-	began     time.Time
 	exited    chan struct{}
-
-	// These are valid once the channel exited is closed.
-	waitErr error // the result of cmd.Wait
-	lived   time.Duration
+	waitErr   error // the result of cmd.Wait; valid once exited is closed
 
 	stdin, stdout *os.File
 	childStdin    *os.File // the read end of stdin, kept open to count unread bytes
 	replies       *bufio.Reader
 	stderr        lineLogger
 
-	hasReplied, stopped bool
+	hasStarted bool // the process has replied, or has read the space of awaitStart
+	stopped    bool
 }
 
-func startWorker(c *Command, env []string) (*worker, error) {
+// startWorker starts a process for the subscription of in.
+func startWorker(c *Command, in Input) (*worker, error) {
 	childStdin, stdin, err := os.Pipe()
 	if err != nil {
-		return nil, err
+		return nil, c.startError(err)
 	}
 	stdout, childOut, err := os.Pipe()
 	if err != nil {
 		closeAll(childStdin, stdin)
-		return nil, err
+		return nil, c.startError(err)
 	}
 	defer closeAll(childOut)
+	env := subscriptionEnvironment(c.Env, in)
 	ctx, terminate := context.WithCancel(context.Background())
 	w := &worker{
-		command: c, cmd: c.newCmd(ctx, env), terminate: terminate, began: time.Now(), exited: make(chan struct{}),
+		command: c, cmd: c.newCmd(ctx, env), terminate: terminate, exited: make(chan struct{}),
 		stdin: stdin, stdout: stdout, childStdin: childStdin, replies: bufio.NewReaderSize(stdout, 64<<10), stderr: lineLogger{command: c},
 	}
 	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = childStdin, childOut, &w.stderr
@@ -73,7 +74,7 @@ func startWorker(c *Command, env []string) (*worker, error) {
 	go w.supervise(started)
 	if err := <-started; err != nil {
 		w.stop(0)
-		return nil, err
+		return nil, c.startError(err)
 	}
 	return w, nil
 }
@@ -89,10 +90,34 @@ func (w *worker) supervise(started chan<- error) {
 		return
 	}
 	w.waitErr = w.cmd.Wait()
-	w.lived = time.Since(w.began)
 	_ = syscall.Kill(-w.cmd.Process.Pid, syscall.SIGKILL) // kill any children left in the group
 	w.stderr.flush()
 	closeAll(w.stdin) // unblock a pending write of a request
+}
+
+// awaitStart sends a space, which JSON allows before a request, and waits until the process has read it.
+// No message can be to blame for a failure. The worker has stopped if it failed, or exited after the read.
+func (w *worker) awaitStart(ctx context.Context) error {
+	stray := limitedBuffer{max: maxLoggedBytes}
+	defer w.command.logOutput("stdout", &stray)
+	deadline := time.Now().Add(w.command.Timeout)
+	sent, _ := w.stdin.WriteString(" ") // this fails only if the process has exited, which the read reports
+	for {
+		w.setDeadline(time.Now().Add(readPoll))
+		_, err := io.Copy(&stray, w.stdout) // a process that logs a lot at startup would otherwise block
+		isRunning := errors.Is(err, os.ErrDeadlineExceeded)
+		switch {
+		case isRunning && !w.hasUnreadInput():
+			w.hasStarted = true
+			return nil
+		case isRunning && ctx.Err() == nil && time.Now().Before(deadline):
+			continue
+		}
+		if err := w.fail(ctx, sent, err, ""); errors.Is(err, ErrStart) {
+			return err
+		}
+		return ctx.Err()
+	}
 }
 
 // exchange sends a request and waits for its reply. It stops the worker if none comes.
@@ -113,7 +138,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 		other, text, why := findReply(id, line)
 		_, _ = stray.Write(other)
 		if text != nil {
-			w.hasReplied = true
+			w.hasStarted = true
 			return decodeReply(text)
 		}
 		advice = cmp.Or(why, advice)
@@ -141,17 +166,17 @@ func (w *worker) setDeadline(t time.Time) {
 	_ = w.stdout.SetReadDeadline(t)
 }
 
-// timeOutIfUnread ends the current exchange with a timeout if the process has not read its request.
-func (w *worker) timeOutIfUnread() {
+// hasUnreadInput reports whether the input pipe has data, or has been closed.
+func (w *worker) hasUnreadInput() bool {
 	pipe, err := w.childStdin.SyscallConn()
 	if err != nil {
-		return
+		return true
 	}
+	var ready int
 	_ = pipe.Control(func(fd uintptr) { // this fails only if the worker has stopped
-		if ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0); ready > 0 {
-			w.setDeadline(time.Now())
-		}
+		ready, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	})
+	return ready > 0 || err != nil
 }
 
 // fail stops a worker that did not reply, and returns an error that explains why. sent
@@ -163,43 +188,23 @@ func (w *worker) fail(ctx context.Context, sent int, cause error, advice string)
 		grace = 0
 	}
 	received := w.stop(grace) < int64(sent)
-	err := w.exitError(timedOut)
+	err := w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.recent, w.waitErr)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case tooLong:
 		return fmt.Errorf("command %s: output line exceeds the limit of %d bytes; send a smaller reply", w.command.Path, maxReply)
-	case timedOut && !received && !w.hasReplied:
+	case timedOut && !received && !w.hasStarted:
 		return fmt.Errorf("%w: it never read its input: %w; raise exec.timeout if it needs longer to start", ErrStart, err)
 	case timedOut:
 		return fmt.Errorf("%w; %s", err, advice)
-	case !received && w.hasReplied:
+	case !received && w.hasStarted:
 		w.command.Logger.Info("restarting command", "reason", err.Error())
 		return errRunAgain
 	case !received && !Interrupted(err):
 		return fmt.Errorf("%w: it exited without reading a message: %w", ErrStart, err)
 	}
 	return fmt.Errorf("no reply: %w", err)
-}
-
-// exitedLike reports whether a worker that has exited did so with the same status or signal as crash.
-func (w *worker) exitedLike(crash *ExitError) bool {
-	own, ok := errors.AsType[*ExitError](w.exitError(false))
-	return ok && own.Status == crash.Status && own.Signal == crash.Signal
-}
-
-func (w *worker) hasExited() bool {
-	select {
-	case <-w.exited:
-		return true
-	default:
-		return false
-	}
-}
-
-// exitError describes how a worker that has exited ended.
-func (w *worker) exitError(timedOut bool) error {
-	return w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.recent, w.waitErr)
 }
 
 // stop closes the worker's input, terminates it after grace, and returns the number of

@@ -49,7 +49,7 @@ func newExecHandler(f *config.File, r config.Route, o Options, failures failureP
 	e := &execHandler{run: c.Run, config: r.Exec, exitOutcomes: exitOutcomes(f, r), failures: failures, tracer: o.Tracer}
 	if r.Exec.Persistent {
 		isFilter := f.Endpoints[r.Subscription.From].Stdio // a shell waits for it to end
-		pool := &command.Pool{Command: c, Stopping: failures.shuttingDown, DropsOverflow: failures.dropsOverflow, NoOutages: isFilter}
+		pool := &command.Pool{Command: c, NoOutages: isFilter}
 		o.Resources.add(pool.Close)
 		e.run = pool.Run
 	}

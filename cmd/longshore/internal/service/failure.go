@@ -72,15 +72,3 @@ func (p failurePolicy) snoozeIfShuttingDown(m *host.Message[core.Message], began
 }
 
 func (p failurePolicy) shuttingDown() bool { return p.host.Health().State == host.StateStopping }
-
-// dropsOverflow reports whether a subscription's source discards new messages once its queue is full.
-func (p failurePolicy) dropsOverflow(endpoint, subscription string) bool {
-	for _, e := range p.host.Health().Endpoints {
-		for _, s := range e.Subscriptions {
-			if e.Name == endpoint && s.Name == subscription {
-				return s.DropsOverflow
-			}
-		}
-	}
-	return false
-}

@@ -26,7 +26,6 @@ import (
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // handlerService runs one subscription that forwards to "out" and dead-letters to "dead".
@@ -45,7 +44,7 @@ func startHandler(t *testing.T, source core.Capabilities, fields string, payload
 	return s
 }
 
-func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core.Capabilities, fields string, opts ...host.Option) handlerService {
+func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core.Capabilities, fields string) handlerService {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "service.yaml")
 	text := "defaults: {lossy: true}\nendpoints: {e: {transport: file}}\nsubscriptions:\n" +
@@ -59,7 +58,7 @@ func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core
 	t.Cleanup(resources.Close)
 	b.Source("in", source)
 	h, found := Build(f, Options{
-		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Host: append([]host.Option{b.Replace()}, opts...),
+		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)), Host: []host.Option{b.Replace()},
 		Environ: os.Environ(), Resources: resources, Tracer: tracer,
 	})
 	if len(found) > 0 {
@@ -289,32 +288,6 @@ func TestWorkerThatCannotRestartUsesUpNoMessages(t *testing.T) {
 	s.Wait()
 	s.wantPublished(t, "out", "ok", "ok")
 	s.wantPublished(t, "dead")
-}
-
-// droppingTransport declares that it drops its overflow, as MQTT does.
-type droppingTransport struct{ pluginapi.Transport }
-
-func (d droppingTransport) Describe() pluginapi.Spec {
-	spec := d.Transport.Describe()
-	spec.Publishing.Drops = true
-	return spec
-}
-
-func dropOverflow(_ string, p host.Plugin, settings any) (host.Plugin, any) {
-	p.InProcess = droppingTransport{p.InProcess}
-	return p, settings
-}
-
-func TestCrashDoesNotPauseAWorkerWhoseSourceDropsOverflow(t *testing.T) {
-	t.Chdir(t.TempDir())
-	worker := shellHandler(`echo >>starts; read -r line; case ${line#*,} in *crash*) exit 1;; esac; echo "${line%%,*}}"`, "persistent: true")
-	s := startTracedHandler(t, nil, hosttest.Group(), "max_attempts: 1, "+worker, host.WithPlugins(dropOverflow))
-	s.broker.Deliver("in", hosttest.Text("ok"), hosttest.Text("crash"))
-	s.Wait()
-	s.wantPublished(t, "dead", "crash")
-	if starts, _ := os.ReadFile("starts"); len(starts) != 2 {
-		t.Errorf("%d processes started, want one for each message and no spare", len(starts))
-	}
 }
 
 func TestCommandKilledOutsideShutdownFails(t *testing.T) {
