@@ -69,14 +69,15 @@ type servedSubscription struct {
 	deadLetterRoute core.Route
 	causeHeaders    bool
 
-	forwardOptions []byte
-	forwardsCarry  bool // the Forward destination asks for the delivery's carry, and uses the same transport
-	inbox          inboxState
-	registry       registryWatch
-	handlerDown    handlerDownWatch
-	trends         subscriptionTrends
-	schemaSource   schemaSource
-	versions       *versionWatch
+	forwardOptions  []byte
+	forwardsCarry   bool // the Forward destination asks for the delivery's carry, and uses the same transport
+	inbox           inboxState
+	registry        registryWatch
+	handlerDown     handlerDownWatch
+	hasManyHandlers bool // it routes by type, so one handler's outage must not hold up the others
+	trends          subscriptionTrends
+	schemaSource    schemaSource
+	versions        *versionWatch
 
 	consumer            *engine.Consumer
 	stream              *endpoint.Subscription // connects the consumer to the plugin, also after a restart

@@ -15,7 +15,7 @@ type Health struct {
 	// Ready reports that shutdown has not begun, every endpoint is connected, and
 	// every subscription is open or has reached its end. A subscription paused by
 	// the application or a circuit breaker counts as open. Ready is false while the
-	// journal fails.
+	// journal fails, or a service file's persistent command cannot start.
 	//
 	// A pause or a failing handler leaves Ready true, because removing the replica
 	// from a load balancer would fix neither.

@@ -199,9 +199,6 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	if blocked {
 		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: blockage.Reason, Cause: blockage.Fix})
 	}
-	if err := s.handlerDown.failure(); err != nil {
-		add(diagnosis.Finding{Kind: diagnosis.HandlerDown, Error: err.Error()})
-	}
 	if h.State == SubscriptionTripped {
 		add(diagnosis.Finding{Kind: diagnosis.CircuitOpen, Error: failures.Error})
 	}

@@ -35,6 +35,12 @@ func (r *run) outages(journalErr error) (all []diagnosis.Finding) {
 			}
 			all = append(all, down)
 		}
+		if err := s.handlerDown.failure(); err != nil {
+			all = append(all, diagnosis.Finding{
+				Kind: diagnosis.HandlerDown, Endpoint: s.endpoint.config.name, Subscription: s.config.name, Error: err.Error(),
+				DropsOverflow: s.declared.DropsOverflow,
+			})
+		}
 	}
 	return all
 }

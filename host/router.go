@@ -108,6 +108,7 @@ func (r *router) batch() *dispatch.Batch { return nil }
 
 func (r *router) bind(s *servedSubscription) {
 	r.outcomeMapper.bind(s)
+	s.hasManyHandlers = len(r.routes) > 1
 	for _, route := range r.routes {
 		route.runner.bind(s)
 	}

@@ -21,7 +21,9 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 const (
@@ -136,6 +138,18 @@ func TestHealthChecksFollowTheLifecycle(t *testing.T) {
 	must(t, s.Stop())
 	f.expect(request("GET /livez"), 500, "stopped")
 	f.expect(request("GET /readyz"), 503, "host is stopped")
+}
+
+func TestReadinessNamesACommandThatCannotStart(t *testing.T) {
+	broker := hosttest.NewBroker()
+	f := newFixture(t)
+	host.Handle(f.host.Endpoint("other", broker.Plugin(hosttest.Queue()), nil).Subscription("mail"), func(context.Context, *host.Message[[]byte]) error {
+		return &hostlink.HandlerDownError{Reason: "secret", Recovered: func() bool { return false }}
+	})
+	hosttest.Start(t, f.host)
+	broker.Deliver("mail", hosttest.Text("x"))
+	waittest.Until(t, "the host is unready", func() bool { return !f.host.Health().Ready })
+	f.expect(request("GET /readyz"), 503, `"reasons":["the command of mail on other cannot start"]`)
 }
 
 func TestVerboseReadinessListsProblems(t *testing.T) {

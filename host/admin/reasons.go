@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
@@ -72,6 +73,9 @@ func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 		// Skip a subscription whose problem is already listed for its endpoint, or as a stall.
 		if up && s.Reason != "" && (s.State != host.SubscriptionDown || !l.awaitsBroker(e.Name, s.Name)) {
 			l.add(fmt.Sprintf("subscription %s on %s is %s", s.Name, e.Name, s.State), s.Reason)
+		}
+		if s.Problem == string(diagnosis.HandlerDown) { // without the error, which is the command's own output
+			l.add(fmt.Sprintf("the command of %s on %s cannot start", s.Name, e.Name))
 		}
 		if !s.OldestHandler.IsZero() && time.Since(s.OldestHandler) >= longHandler {
 			l.add(fmt.Sprintf("a handler of %s on %s has been running for %s; the log names its message under L-SLOW", s.Name, e.Name, minutesSince(s.OldestHandler)))

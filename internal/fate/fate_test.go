@@ -100,7 +100,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 		"lossy source":                  {journaled, lossy, Case{Blame: BlameDependency}, WaitInJournal},
 		"publish on a lossy source":     {journaled, lossy, Case{Blame: BlameConnection, Handled: true}, WaitUnacked},
 		"after a second":                {journaled, lossy, Case{Blame: BlameConnection, Handled: true, Outage: time.Second}, WaitInJournal},
-		"lossy source and no journal":   {plain, lossy, Case{Blame: BlameDependency}, Snooze},
+		"lossy source and no journal":   {plain, lossy, Case{Blame: BlameDependency, Snoozes: 2}, WaitUnacked},
 		"shutdown without redelivery":   {journaled, Source{}, Case{Blame: BlameConnection, Handled: true, Leaving: true}, WaitInJournal},
 		"stored publish":                {journaled, storedItem, Case{Blame: BlameDestination, Handled: true}, WaitInJournal},
 		"stored retry, database down":   {journaled, storedItem, Case{Blame: BlameDependency}, WaitUnacked},

@@ -54,11 +54,8 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	switch {
 	case c.Leaving:
 		return Fate{Action: f.Refuge, Delay: f.Delay}
-	case f.Refuge == None && s.DropsOverflow && !r.Journal: // waiting indefinitely would make the source drop new messages
-		if c.Handled {
-			return Fate{}
-		}
-		return snooze(r, s, c, f.Delay)
+	case f.Refuge == None && s.DropsOverflow && !r.Journal && c.Handled: // a waiting publish would make the source drop new messages
+		return Fate{}
 	case f.Refuge == None:
 		return f
 	case s.Origin == FromJournal: // return it to the journal at once: a claimed entry blocks others and cannot be cancelled

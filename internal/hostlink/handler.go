@@ -16,10 +16,11 @@ func (e *MinDelayError) Error() string { return e.Err.Error() }
 func (e *MinDelayError) Unwrap() error { return e.Err }
 
 // HandlerDownError is a handler's error that means that its program cannot start. The message waits
-// as in any other outage, without using an attempt, and Health reports a problem.
+// as in any other outage, without using an attempt, and the host is not ready.
 type HandlerDownError struct {
 	Reason string
-	// Recovered reports whether the program has started since. It must be safe for concurrent use.
+	// Recovered reports whether the program has started since, which must not need another message.
+	// It must be safe for concurrent use.
 	Recovered func() bool
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/hostlink"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // downUntil returns a handler that cannot start until up is set.
@@ -26,6 +27,22 @@ func downUntil(up *atomic.Bool) host.Handler[[]byte] {
 		}
 		return &hostlink.HandlerDownError{Reason: "no database", Recovered: up.Load}
 	}
+}
+
+// droppingTransport declares that it drops its overflow, as MQTT does.
+type droppingTransport struct{ pluginapi.Transport }
+
+func (d droppingTransport) Describe() pluginapi.Spec {
+	spec := d.Transport.Describe()
+	spec.Publishing.Drops = true
+	return spec
+}
+
+func dropOverflow(r *rig.Local) {
+	r.Opts = append(r.Opts, host.WithPlugins(func(_ string, p host.Plugin, settings any) (host.Plugin, any) {
+		p.InProcess = droppingTransport{p.InProcess}
+		return p, settings
+	}))
 }
 
 func TestHandlerThatCannotStartIsReportedAndUsesNoAttempt(t *testing.T) {
@@ -39,7 +56,7 @@ func TestHandlerThatCannotStartIsReportedAndUsesNoAttempt(t *testing.T) {
 				r.Start(downUntil(&up), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead")))
 				r.Send("a", "b")
 				r.After(10 * time.Minute)
-				r.Expect(`[!The command of "orders" cannot start] no database true`, r.Headlines(), r.Health().Problems[0].Error, r.Ready())
+				r.Expect(`[!The command of "orders" cannot start] no database`, r.Headlines(), r.Health().Problems[0].Error)
 
 				up.Store(true)
 				runs := r.After(time.Minute)
@@ -47,6 +64,84 @@ func TestHandlerThatCannotStartIsReportedAndUsesNoAttempt(t *testing.T) {
 					t.Errorf("got the runs %v, want a first attempt of each message", runs)
 				}
 				r.Expect("[] []", r.Headlines(), r.Broker.Published("dead"))
+			})
+		})
+	}
+}
+
+func TestOutageNeverCountsTowardTheSnoozeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var up atomic.Bool
+		r := rig.NewLocal(t, hosttest.Session(), false)
+		dropOverflow(r)
+		r.Start(downUntil(&up), host.MaxAttempts(1))
+		r.Send("a")
+		r.After(25 * time.Minute)
+		up.Store(true)
+		r.Expect("1 0", len(r.After(time.Minute)), r.Counts().Counters.Dropped)
+	})
+}
+
+func TestSourceThatDropsOverflowIsReadWhileTheHandlerCannotStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 100
+		var up atomic.Bool
+		r := rig.NewLocal(t, hosttest.Session(), true)
+		dropOverflow(r)
+		r.Start(downUntil(&up), host.MaxAttempts(1))
+		for i := range messages {
+			r.Send(fmt.Sprint("m", i))
+			r.After(300 * time.Millisecond)
+			r.Expect(fmt.Sprint(i+1), r.Acked())
+		}
+		if claimed := r.Counts().Counters.InWork; claimed > messages/10 {
+			t.Errorf("%d messages are claimed, so a healthy replica could not run them", claimed)
+		}
+		up.Store(true)
+		r.Expect(fmt.Sprint(messages, " 0"), len(r.After(time.Minute)), r.Counts().Counters.Dropped)
+	})
+}
+
+func TestHostIsUnreadyWhileAHandlerCannotStart(t *testing.T) {
+	rig.WithAndWithoutJournal(t, hosttest.NATS(), func(t *testing.T, r *rig.Local) {
+		var up atomic.Bool
+		r.Start(downUntil(&up), host.MaxAttempts(1))
+		r.Send("a")
+		r.Sub.Pause() // the problem lasts although no message is tried
+		r.After(time.Minute)
+		h := r.Health()
+		r.Expect("false false true", r.Ready(), h.Ready, strings.Contains(h.Problems[0].Advice, "environment"))
+
+		up.Store(true)
+		r.Expect("true true", r.Ready(), r.Health().Ready)
+	})
+}
+
+func TestOnlyItsOwnTypeWaitsForAHandlerThatCannotStart(t *testing.T) {
+	for name, source := range map[string]core.Capabilities{"Kafka": hosttest.Kafka(), "NATS": hosttest.NATS(), "MQTT": hosttest.Session()} {
+		t.Run(name, func(t *testing.T) {
+			rig.WithAndWithoutJournal(t, source, func(t *testing.T, r *rig.Local) {
+				var up atomic.Bool
+				var orders atomic.Int32
+				if name == "MQTT" {
+					dropOverflow(r)
+				}
+				router := host.HandleTypes(r.Declare(), host.TypeHeader("type"), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead")))
+				host.On(router, "mail", downUntil(&up))
+				host.On(router, "order", func(context.Context, *rig.RawMessage) error {
+					orders.Add(1)
+					return nil
+				})
+				r.Serve(t)
+				for i := range 5 {
+					r.Broker.Deliver("orders", hosttest.Text("m").With("type", "mail"), hosttest.Text("o").With("type", "order"))
+					r.After(100 * time.Millisecond)
+					r.Expect(fmt.Sprint(i+1), orders.Load())
+					r.After(10 * time.Second)
+				}
+				up.Store(true)
+				r.After(time.Minute)
+				r.Expect("10 []", r.Counts().Counters.Acked, r.Broker.Published("dead"))
 			})
 		})
 	}

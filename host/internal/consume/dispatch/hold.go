@@ -68,7 +68,9 @@ var holds = [...]hold{
 	{func(d *Dispatcher) bool { return d.breaker.probing > 0 || d.awaitsCheaperProbe() }, Starts, byShutdown | byMove},
 
 	// The handler's program cannot start, and its next try is not yet due.
-	{func(d *Dispatcher) bool { return d.handlerWait.waiting }, work | Keeping | QueueStalls | Idling, byShutdown | byMove},
+	{func(d *Dispatcher) bool { return d.handlerWait.waiting }, Claims, byShutdown | byMove},
+	// New messages wait for it too, unless the source would drop those behind them.
+	{func(d *Dispatcher) bool { return d.handlerWait.waiting && !d.executor.DropsOverflow() }, work | Keeping | QueueStalls | Idling, byShutdown | byMove},
 	// That also stops a source with refunds. Any other may count a delivery whenever reading stops.
 	{func(d *Dispatcher) bool { return d.handlerWait.waiting && d.handlerWait.refunds }, reading, byMove},
 

@@ -55,11 +55,17 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	// Messages that stay queued never get a fate, so a fixed ack timeout would use up their deliveries,
 	// unless the journal takes over before it ends.
 	canQueue := stream.AckTimeout(j.item.Caps) == 0 || f.Refuge == fate.WaitInJournal
-	if r.HandlerDown && f.Action == fate.WaitUnacked && canQueue {
+	switch {
+	case !r.HandlerDown || f.Action != fate.WaitUnacked || !canQueue:
+		d.putBack(j, s, f.Delay)
+	case d.executor.DropsOverflow(): // new messages go on to the journal, so only this one and further claims wait
+		d.mu.Lock()
+		d.holdForHandler(f.Delay)
+		d.mu.Unlock()
+		d.putBack(j, s, f.Delay)
+	default:
 		d.awaitHandler(j, s, f.Delay)
-		return
 	}
-	d.putBack(j, s, f.Delay)
 }
 
 // putBack queues a started delivery again without counting an attempt. Afterwards s is free for reuse.
@@ -150,11 +156,15 @@ func (d *Dispatcher) awaitHandler(j job, s *settlement.Settlement, delay time.Du
 	} else {
 		d.queue.pushFirst(j)
 	}
-	w := &d.handlerWait
-	w.waiting, w.refunds = true, w.refunds || j.item.Caps.Refunds
-	d.executor.Clock.Set(&w.alarm, time.Now().Add(delay))
+	d.handlerWait.refunds = d.handlerWait.refunds || j.item.Caps.Refunds
+	d.holdForHandler(delay)
 	d.stopPrefetching() // calls that fail at once make the handler look fast
 	d.UpdateCredit()
+}
+
+func (d *Dispatcher) holdForHandler(delay time.Duration) {
+	d.handlerWait.waiting = true
+	d.executor.Clock.Set(&d.handlerWait.alarm, time.Now().Add(delay))
 }
 
 func (d *Dispatcher) tryHandler() {

@@ -95,7 +95,7 @@ type HandlerResult struct {
 	// Awaits is the destination of the publish that failed in that outage, if any. Its Name is empty if
 	// the name was computed from the message.
 	Awaits *core.Destination
-	// HandlerDown means that the outage is the handler's own, so that no other message can run either.
+	// HandlerDown means that the subscription's only handler cannot start, so no other message can run either.
 	HandlerDown bool
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool

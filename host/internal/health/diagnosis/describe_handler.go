@@ -53,8 +53,9 @@ func describeHandlersFailing(f *Finding) text {
 func describeHandlerDown(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The command of %s cannot start", name(f.Subscription)),
-		impact:   sentences("Messages wait without using attempts, unless one of its processes is still running.", f.unreadText("")),
-		advice:   "Read the error, and fix the command or what it connects to at startup. The service keeps trying to start it.",
+		impact:   sentences("Its messages wait without using attempts.", f.unreadText("")),
+		advice: "Read the error, and fix the command or what it connects to at startup. The service keeps trying to start it. " +
+			"If a variable in its environment has changed, such as a password, restart the service.",
 	}
 }
 

@@ -53,7 +53,7 @@ var kinds = []kind{
 	{name: Registry, describe: describeRegistry, critical: true, explains: waiting(BrokerStalled)},
 	{name: Destination, describe: describeDestination, sampled: true, explains: waiting(Parked)},
 	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, sampled: true, explains: []Kind{Overdue, Backlog}},
-	{name: HandlerDown, describe: describeHandlerDown, critical: true, explains: waiting(HandlersFailing, CircuitOpen, BrokerStalled)},
+	{name: HandlerDown, describe: describeHandlerDown, unready: true, critical: true, explains: waiting(HandlersFailing, CircuitOpen, BrokerStalled)},
 	{name: HandlersFailing, describe: describeHandlersFailing, sums: true, explains: waiting(CircuitOpen, BrokerStalled, Unacked, DeadLetters)},
 	{name: CircuitOpen, describe: describeCircuitOpen, critical: true, explains: waiting()},
 	{name: Moving, describe: describeMoving, serviceWide: true, explains: waiting()},
