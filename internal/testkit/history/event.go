@@ -7,7 +7,8 @@
 // of processes, and any number of outbox destinations.
 //
 // If the events have times, [CheckCosts] also limits repeats, probes and the recovery from a fault,
-// and [CheckWaits] finds messages that waited beside an idle worker.
+// [CheckWaits] finds messages that waited beside an idle worker, and [CheckIntake] finds those that
+// waited in a source that drops its overflow.
 //
 // This package decides what the rules are. A test only says which rules its configuration
 // promises, and which messages its faults excuse.
@@ -62,7 +63,7 @@ const (
 
 // Faults and notes. If such an event has no Message, it appears in every excerpt that spans it.
 const (
-	// Joined means that a Process has started. Only [CheckWaits] needs it.
+	// Joined means that a Process has started. Only [CheckWaits] and [CheckIntake] need it.
 	Joined Kind = "joined"
 	// Killed ends the handler runs of a Process. A new process may then use the same name.
 	Killed Kind = "killed"
@@ -115,7 +116,7 @@ type Event struct {
 	ID          string        // for Arrived: the message-id header
 
 	Text string        // a remark that is shown in failure reports, but not checked
-	At   time.Duration // the time since the test began; only CheckCosts and CheckWaits need it
+	At   time.Duration // the time since the test began; Check does not need it
 }
 
 // String returns the event as a line of an excerpt.

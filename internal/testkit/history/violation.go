@@ -53,6 +53,9 @@ const (
 // Waited is the rule that CheckWaits applies: a message waited beside an idle worker, and nothing explains that.
 const Waited Rule = "waited"
 
+// Unread is the rule that CheckIntake applies: a message stayed in a source that drops its overflow.
+const Unread Rule = "unread"
+
 // excerptLines is how many events an excerpt shows from each of its ends.
 const excerptLines = 25
 

@@ -24,6 +24,8 @@ const (
 	returnTime = holdTime + 5*time.Second
 	// recordTime is how long the host may take to ack a confirmed message, or to remove its entry.
 	recordTime = time.Second
+	// intakeTime is how long a message may stay in the source.
+	intakeTime = 10 * time.Second
 	// accessesPerTry is the number of journal accesses per publish attempt: one to claim the entry, one to release it.
 	accessesPerTry = 2
 	// A message that is lost in flight too often counts as the cause, and uses an attempt. A loss weighs
@@ -339,6 +341,7 @@ func (g *gateway) checkResult() {
 			g.fail(checkResends, r, "arrived %d times on %d connections, and the faults excuse %d repeats", arrivals, connections, r.resends+copies)
 		}
 	}
+	g.checkIntake()
 	if g.DirectFrom > 0 && g.stores == 0 {
 		g.fail(checkDirect, nil, "no message was stored, so the scenario tests nothing: lengthen its stall")
 	}
@@ -366,6 +369,20 @@ func (g *gateway) checkEnding(r *reading) {
 	}
 }
 
+// checkIntake checks that the host keeps reading, whatever its uplink and its worker do.
+func (g *gateway) checkIntake() {
+	if g.NoJournal {
+		return
+	}
+	for _, v := range history.CheckIntake(g.events, intakeTime, g.restarts) {
+		g.fail(checkOverflow, g.readingNamed(v.Message), "%v", v)
+	}
+}
+
+func (g *gateway) readingNamed(name string) *reading {
+	return g.readings[slices.IndexFunc(g.readings, func(r *reading) bool { return r.name() == name })]
+}
+
 // checkTopicOrder checks the arrivals under KeepOrder. Each topic must keep the same order as an outbox's destination.
 func (g *gateway) checkTopicOrder() {
 	var events []history.Event
@@ -375,17 +392,16 @@ func (g *gateway) checkTopicOrder() {
 			history.Event{Kind: history.Arrived, Message: a.name(), ID: a.name()})
 	}
 	for _, v := range history.Check(events, history.Promises{OutboxEndsOnNewest: true}) {
-		i := slices.IndexFunc(g.readings, func(r *reading) bool { return r.name() == v.Message })
-		g.fail(checkKeyOrder, g.readings[i], "is out of order: %v", v)
+		g.fail(checkKeyOrder, g.readingNamed(v.Message), "is out of order: %v", v)
 	}
 }
 
 // checkStoredOrder checks that publishes from the journal first arrive in the order of their entries.
-// It leaves out retries, which have a due time, and messages with two entries.
+// It leaves out messages that were stored to run their handler, and those with two entries.
 func (g *gateway) checkStoredOrder(firsts []arrival) {
 	var previous arrival
 	for _, a := range firsts {
-		if !a.fromJournal || a.attemptsUsed > 0 || a.twins > 0 {
+		if !a.fromJournal || a.attemptsUsed > 0 || a.awaitedWorker || a.twins > 0 {
 			continue
 		}
 		// Several workers can publish at the same instant, and Go may run them in any order.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 // gatewayShare is the share of seeds that simulate a gateway.
@@ -43,6 +45,9 @@ type gatewayPlan struct {
 	Cuts   []cut       // the uplink's outages, in order and without overlaps
 	Stalls []linkStall // in order and without overlaps
 	Stops  []stop      // the shutdowns and kills of the first replica, in order
+
+	// WorkerDown is the period in which the handler's program cannot start.
+	WorkerDown history.Span
 
 	// DirectFrom is the time from which the host must no longer use the journal, or 0.
 	DirectFrom time.Duration
@@ -295,6 +300,10 @@ var gatewayScenarios = []struct {
 	{"silent cut with many topics", func(p *gatewayPlan) {
 		p.Topics = 100
 		p.Cuts = []cut{{At: 3 * time.Second, Length: 10 * time.Minute, Silent: true}}
+	}},
+	{"worker that cannot start", func(p *gatewayPlan) {
+		p.Messages, p.Interval = 100, 2*time.Second
+		p.WorkerDown = history.Span{From: 3 * time.Second, To: 3 * time.Minute}
 	}},
 	{"flapping link", func(p *gatewayPlan) {
 		p.Bandwidth = 4 * p.Size

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -88,7 +89,7 @@ func (g *gateway) enqueue(r *reading) {
 		g.fail(checkOverflow, r, "was dropped")
 		return
 	}
-	g.note(r, "is published to "+r.topic)
+	g.record(history.Published, r, "to "+r.topic)
 	if r.replica.offline == nil && g.entries == 0 && r.replica.uplink.isRunning() {
 		g.disturbed = false
 	}
@@ -169,7 +170,7 @@ func (s localSubscription) Settle(_ context.Context, verdicts []pluginapi.Verdic
 	if s.p.life.Err() == nil {
 		for _, v := range verdicts {
 			i := slices.Index(b.unacked, v.Handle.(*reading))
-			g.note(b.unacked[i], "is acked")
+			g.record(history.Acked, b.unacked[i], "")
 			b.unacked[i].acked = true
 			b.unacked = slices.Delete(b.unacked, i, i+1)
 		}

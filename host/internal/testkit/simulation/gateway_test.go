@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
@@ -34,6 +35,7 @@ type gateway struct {
 	db       *memjournal.Database
 	readings []*reading
 	replicas []*gatewayReplica
+	restarts []history.Span // from each shutdown or kill until the next process starts
 
 	mu       sync.Mutex // also guards the readings and replicas; never held during a call to the host or the database
 	arrivals []arrival  // the publishes that the remote broker has accepted
@@ -64,6 +66,7 @@ type reading struct {
 
 	runs, failures int
 	attemptsUsed   int
+	awaitedWorker  bool // its handler could not start
 	publishedAt    time.Duration
 	dropped        bool
 	acked          bool
@@ -137,6 +140,7 @@ func runGateway(p gatewayPlan) *gateway {
 		running[0].stop(s.Kill)
 		time.Sleep(restartDelay)
 		running[0] = g.start(g.replicas[0])
+		g.restarts = append(g.restarts, history.Span{From: s.At, To: g.now()})
 	}
 	input.Wait()
 	for _, c := range p.Cuts {
@@ -161,7 +165,12 @@ func (g *gateway) locked(f func()) {
 
 // note adds an event to the history. r may be nil. The caller holds g.mu.
 func (g *gateway) note(r *reading, text string) {
-	e := history.Event{Kind: history.Note, At: g.now(), Text: text}
+	g.record(history.Note, r, text)
+}
+
+// record is note for any kind of event.
+func (g *gateway) record(kind history.Kind, r *reading, text string) {
+	e := history.Event{Kind: kind, At: g.now(), Text: text}
 	if r != nil {
 		e.Message = r.name()
 	}
@@ -279,6 +288,12 @@ func (p *gatewayProcess) recordRun(r *reading, attempt int) error {
 	if err := p.life.Err(); err != nil {
 		return err
 	}
+	if !g.workerIsUp() {
+		r.awaitedWorker = true
+		g.disturb()
+		p.note(r, "waits for the worker")
+		return &hostlink.HandlerDownError{Reason: "no database", Recovered: g.workerIsUp}
+	}
 	r.runs++
 	r.attemptsUsed = max(r.attemptsUsed, attempt-1)
 	if r.failsOnce && r.runs == 1 {
@@ -290,6 +305,10 @@ func (p *gatewayProcess) recordRun(r *reading, attempt int) error {
 	}
 	p.note(r, fmt.Sprint("runs attempt ", attempt))
 	return nil
+}
+
+func (g *gateway) workerIsUp() bool {
+	return g.now() < g.WorkerDown.From || g.now() >= g.WorkerDown.To
 }
 
 // Write adds a line of the host's log to the history.
