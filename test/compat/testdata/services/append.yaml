@@ -3,7 +3,7 @@ endpoints:
   log:
     transport: file
     settings: {path: "${env:STREAM}/log.ss", beacon_interval: 1024, rotate: {bytes: 2048, keep: 2}}
-defaults: {max_attempts: 1}
+defaults: {max_attempts: 1, lossy: true}
 subscriptions:
   - {from: in, name: orders, forward: {to: log, name: orders}}
   - {from: in, name: retired, forward: {to: log, name: retired}}
