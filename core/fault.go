@@ -14,7 +14,7 @@ const (
 	FaultUnsupported                  // the transport does not support the operation
 	FaultNotFound                     // the topic, queue or other resource does not exist
 	FaultDenied                       // authentication or authorization failed
-	FaultConflict                     // another client holds the resource
+	FaultConflict                     // another client holds the resource, or only some queues stored a publish
 	FaultTooLarge                     // a size limit was exceeded; Message says which
 	FaultUnavailable                  // the broker or peer is temporarily unreachable
 	FaultTimeout                      // the operation timed out

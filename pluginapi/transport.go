@@ -347,6 +347,9 @@ const (
 //     in order, and other destinations continue.
 //   - The connection: a Transient FaultUnavailable or FaultTimeout while the [LinkState] is down,
 //     or a Transient FaultUnavailable in an unknown receipt. All messages wait.
+//
+// If only some of a destination's queues have stored the message, return an unknown receipt with
+// FaultConflict. Each try duplicates the message, so the host backs off for up to five minutes.
 type Receipt struct {
 	Status   ReceiptStatus
 	Fault    *core.Fault // the cause, if refused or unknown

@@ -76,6 +76,17 @@ func TestABadMessageIsRefusedAlone(t *testing.T) {
 	f.awaitReady(queue, len(msgs)/2+1)
 }
 
+// The host backs off after this receipt, because each try gives the other queue a duplicate.
+func TestFullQueueBesideAHealthyOneIsAPartialRefusal(t *testing.T) {
+	f := newFixture(t)
+	exchange, healthy := f.exchange("fanout", "fanout"), f.queue("healthy", "classic")
+	full := f.queue("full", "classic", "x-max-length", 0, "x-overflow", "reject-publish")
+	f.check(f.ch.QueueBind(healthy, "", exchange, false, nil))
+	f.check(f.ch.QueueBind(full, "", exchange, false, nil))
+	servicetest.Expect(t, "receipts", f.publish(f.connect(), servicetest.Message(exchange+"/", "x")), "unknown conflict")
+	f.awaitReady(healthy, 1)
+}
+
 func TestReturnsAreMatchedAmongMessagesThatDifferOnlyInHeaders(t *testing.T) {
 	f := newFixture(t)
 	exchange, queue := f.exchange("headers", "headers"), f.queue("q", "quorum")

@@ -145,7 +145,10 @@ func (s *sender) awaitOldest() {
 	case p.exchange == "":
 		err = transientf(core.FaultExhausted, "%s: the broker refused the message; the queue may have reached its max-length, or be unavailable", p.action())
 	default: // the exchange's other queues may have stored the message
-		err = transientf(core.FaultTimeout, "%s: a bound queue refused the message; it may have reached its max-length, or be unavailable", p.action())
+		s.removeOldest()
+		p.done(p.index, pluginapi.Unknown(transientf(core.FaultConflict,
+			"%s: a bound queue refused the message; it may have reached its max-length, or be unavailable", p.action())))
+		return
 	}
 	s.removeOldest()
 	p.finish(err)

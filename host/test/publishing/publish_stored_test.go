@@ -28,6 +28,11 @@ import (
 
 var errQuota = &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "quota exceeded"}
 
+// partialRefusal is how a broker answers if only some of a destination's queues have stored a message.
+var partialRefusal = memory.PublishFault{
+	Status: memory.PublishUnknown, Applied: true, Fault: &core.Fault{Code: core.FaultConflict, Transient: true, Message: "one queue is full"},
+}
+
 // dropping is a transport whose broker drops messages when its queue is full.
 type dropping struct{ pluginapi.Transport }
 
@@ -44,6 +49,8 @@ type forwarder struct {
 	out, other *memory.Broker
 	chosen     bool // the handler chooses the topics with WithName
 	direct     bool // the handler calls Publish instead of PublishWith
+	// work, if set, is the first part of the handler.
+	work func(m *rig.RawMessage) error
 }
 
 func newForwarder(t *testing.T, chosen bool) *forwarder {
@@ -61,6 +68,11 @@ func (f *forwarder) start(rules ...host.Rule) {
 	a, b, x := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b")), host.To[[]byte](f.Host, other.To("x"))
 	fixed := map[rune]*host.Publisher[[]byte]{'a': a, 'b': b, 'x': x}
 	host.Handle(f.Sub, func(ctx context.Context, m *rig.RawMessage) (err error) {
+		if f.work != nil {
+			if err := f.work(m); err != nil {
+				return err
+			}
+		}
 		_, topics, _ := strings.Cut(string(m.Value), ":")
 		for _, topic := range topics {
 			p, options := fixed[topic], []host.SendOption(nil)
@@ -89,13 +101,14 @@ func (f *forwarder) published(topic string) (payloads []string) {
 	return payloads
 }
 
-// backlog stores messages in the journal during an outage, which then ends.
-func (f *forwarder) backlog(payloads []string) {
+// backlog stores messages in the journal during an outage, and then sends others. The outage then ends.
+func (f *forwarder) backlog(payloads []string, others ...string) {
 	f.out.Down()
 	f.After(2 * time.Second)
 	f.Send(payloads...)
 	f.After(10 * time.Second)
 	f.Expect(fmt.Sprint(len(payloads)), f.Health().Waiting)
+	f.Send(others...)
 	f.out.Up()
 }
 
@@ -541,5 +554,200 @@ func TestFullQueueThatIsBeingReadIsProbedEverySecond(t *testing.T) {
 		f.backlog(addressed(200, "a"))
 		f.After(35 * time.Second)
 		f.Expect("200 0", len(f.published("a")), f.Health().Waiting)
+	})
+}
+
+func TestStoringStopsAfterAStallWhileRetriesWaitForABusyWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		var calls, results atomic.Int64
+		f.work = func(*rig.RawMessage) error {
+			time.Sleep(50 * time.Millisecond)
+			if calls.Add(1)%10 == 0 {
+				return rig.ErrBroken
+			}
+			results.Add(1)
+			return nil
+		}
+		f.start(host.LocalRetries())
+		f.Send(addressed(900, "a")...)
+		f.After(5 * time.Second)
+		answer := f.out.HoldReceipts("a")
+		f.After(2 * time.Second)
+		answer()
+		f.After(3 * time.Second)
+		stored := f.Counts().Counters.Waited
+		f.After(10*time.Second + time.Millisecond)
+		f.Expect(fmt.Sprint(results.Load(), stored), len(f.published("a")), f.Counts().Counters.Waited)
+	})
+}
+
+func TestStoredPublishesLeaveInOrderWhileEveryWorkerIsBusy(t *testing.T) {
+	for name, rules := range map[string][]host.Rule{
+		"no key":          nil,
+		"AllowReordering": {host.ByKey(), host.AllowReordering()},
+		"KeepOrder":       {host.ByKeyFunc(func(m core.Message) string { return string(m.Payload) }), host.KeepOrder()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, all := newForwarder(t, false), addressed(50, "a")
+				done := make(chan struct{})
+				defer close(done)
+				f.work = func(m *rig.RawMessage) error {
+					if string(m.Value) == "1 is slow" {
+						<-done
+					}
+					return nil
+				}
+				f.start(rules...)
+				f.backlog(all, "1 is slow")
+				f.After(10 * time.Second)
+				f.Expect(fmt.Sprint(all), f.published("a"))
+			})
+		})
+	}
+}
+
+func TestEndpointThatIsDownHoldsUpNoOtherPublishOfAMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, all := newForwarder(t, false), addressed(30, "ax", "a")
+		f.start()
+		f.out.Down()
+		f.After(2 * time.Second)
+		answer := f.other.HoldReceipts("x")
+		f.Send(all...)
+		f.After(100 * time.Millisecond)
+		answer()
+		f.After(100 * time.Millisecond)
+		f.Expect("15 30", len(f.published("x")), f.Acked())
+
+		f.out.Up()
+		f.After(time.Minute)
+		f.Expect(fmt.Sprint(all, 15), f.published("a"), len(f.published("x")))
+	})
+}
+
+func TestRestartDuringAnOutageRepeatsNoPublishToAnotherEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, false)
+		f.start()
+		f.out.Down()
+		f.After(2 * time.Second)
+		answer := f.other.HoldReceipts("x")
+		f.Send("0:ax")
+		f.Stop()
+		f.After(3 * time.Second)
+		answer()
+		f.Expect("<nil> [0:ax]", f.Result(t), f.published("x"))
+
+		f.out.Up()
+		f.start()
+		f.After(time.Minute)
+		f.Expect("[0:ax] [0:ax] 0", f.published("a"), f.published("x"), f.Health().Waiting)
+	})
+}
+
+func TestFullTopicBesideASilentOneCostsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.start()
+		f.limitRate(0, "b")
+		answer := f.out.HoldReceipts("a")
+		f.Send("0:a")
+		f.After(5 * time.Minute)
+		f.Send("1:ab")
+		f.After(time.Minute)
+		f.Expect("2 []", f.Health().Waiting, f.DeadLetters())
+		answer()
+	})
+}
+
+// fillTopics stores one message for each of n chosen topics that stay full. It returns the number of refusals.
+func (f *forwarder) fillTopics(n int) (refusals *atomic.Int64) {
+	topics := make([]string, n)
+	for i := range topics {
+		topics[i] = string(rune('一' + i))
+	}
+	refusals = f.limitRate(0, topics...)
+	f.Send(addressed(n, topics...)...)
+	return refusals
+}
+
+func TestTopicThatHasJustFailedIsTriedBeforeManyThatStayFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newForwarder(t, true)
+		f.start()
+		f.fillTopics(500)
+		f.After(5 * time.Second)
+		f.limitRate(0, "z")
+		f.Send(addressed(3, "z")...)
+		f.After(2 * time.Second)
+		f.out.Heal("z")
+		f.After(6 * time.Second)
+		f.Expect("[0:z 1:z 2:z]", f.published("z"))
+	})
+}
+
+func TestManyFullTopicsBackOffByAgeAndStayReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const topics = 101
+		f := newForwarder(t, true)
+		f.start()
+		refusals := f.fillTopics(topics)
+		f.After(11 * time.Minute)
+		refusals.Store(0)
+		f.After(5*time.Minute + 5*time.Second)
+		f.Expect("true true []", refusals.Load()/topics == 1, len(f.Health().Stalls) > 0, f.Log.Lines("stall has ended"))
+
+		for i := range topics {
+			f.out.Heal(string(rune('一' + i)))
+		}
+		f.After(5*time.Minute + 5*time.Second)
+		f.Expect("0 []", f.Health().Waiting, f.DeadLetters())
+	})
+}
+
+// Each try gives the exchange's healthy queues another copy.
+func TestPartlyRefusedPublishBacksOffByAge(t *testing.T) {
+	for _, direct := range []bool{false, true} {
+		t.Run(fmt.Sprint("direct=", direct), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newForwarder(t, false)
+				f.direct = direct
+				f.start()
+				f.out.FailPublishes("a", partialRefusal)
+				f.Send("0:a")
+				f.After(15 * time.Minute)
+				before := len(f.published("a"))
+				f.After(10*time.Minute + 5*time.Second)
+				f.Expect("true 2 []", before < 20, len(f.published("a"))-before, f.Log.Lines("stall has ended"))
+
+				f.out.Heal("a")
+				f.After(5*time.Minute + 5*time.Second)
+				f.Expect("0 []", f.Health().Waiting, f.DeadLetters())
+			})
+		})
+	}
+}
+
+func TestPartlyRefusedPublishBacksOffInMemoryAndInTheOutbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, in, out := memjournal.New(), rig.NewQueues(), memtest.Broker(t)
+		out.FailPublishes("forwarded", partialRefusal)
+		out.FailPublishes("committed", partialRefusal)
+		forwarding, relaying := rig.NewService(), rig.NewService(host.WithJournal(db.Open("a", nil)))
+		to := rig.AttachMemory(forwarding.Host, "out", out, settings.Settings{}).To("forwarded")
+		host.Handle(rig.Attach(forwarding.Host, "in", in).Subscription("orders"), rig.Acks, host.Forward(to))
+		rig.AttachMemory(relaying.Host, "out", out, settings.Settings{})
+		rig.Outbox{T: t, DB: db}.Commit(rig.Dest("out", "committed"), "x")
+		forwarding.Serve(t)
+		relaying.Serve(t)
+		in.Put("orders", "x")
+		time.Sleep(10 * time.Minute)
+		for _, topic := range []string{"forwarded", "committed"} {
+			if got := len(out.Published(topic)); got < 10 || got > 20 {
+				t.Errorf("%s has %d copies, want 10 to 20", topic, got)
+			}
+		}
 	})
 }

@@ -47,6 +47,13 @@ func Delay(first, limit time.Duration, n int) time.Duration {
 	return first << n
 }
 
+// MaxByAge is the longest delay that [ByAge] returns.
+const MaxByAge = 5 * time.Minute
+
+// ByAge returns the delay after a try of something that had been failing for the given time. The
+// delay doubles with each try, without a count of the tries.
+func ByAge(failing time.Duration) time.Duration { return min(max(failing, 0), MaxByAge) }
+
 // Jitter shortens d by a random amount of at most fraction*d, so that clients that
 // failed together do not retry together. fraction is between 0 and 1. A positive d
 // stays positive.

@@ -76,6 +76,7 @@ type Dispatcher struct {
 
 	handlerWait handlerWait
 	rescuer     rescuer
+	sender      sender
 
 	paused  bool
 	halted  bool
@@ -188,6 +189,7 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 // Wake implements stream.Sink. It wakes one worker, which wakes the next if needed.
 func (d *Dispatcher) Wake() {
 	d.wakeRescuer()
+	d.startSends()
 	switch p := &d.workers; {
 	case d.gathering != nil:
 		monitor.Signal(p.more)
@@ -316,6 +318,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		switch {
 		case item.Line() != nil:
 			j.key = keyFor(&in.queue, item.Line().Key)
+		case j.onlySends(): // without a line, its key has no order to keep, and may belong to a slow handler
 		case in.c.KeyHeader == "" && in.c.Key == nil, item.Delivery().Undecodable != nil:
 		case in.c.KeyHeader != "":
 			name, _ := item.Delivery().Message.Headers.Get(in.c.KeyHeader)
@@ -335,9 +338,12 @@ func (in *intake) Enqueue(items []*stream.Item) {
 				in.queue.sawNearLimit = in.queue.sawNearLimit || j.nearLimit
 			}
 		}
-		if item.Origin == stream.FromStoredRetry || item.Origin != stream.FromPlugin && in.queue.newFirst {
+		switch {
+		case j.onlySends():
+			in.queue.pushSend(j)
+		case item.Origin == stream.FromStoredRetry, item.Origin != stream.FromPlugin && in.queue.newFirst:
 			in.queue.pushDue(j)
-		} else {
+		default:
 			in.queue.arrived.push(j)
 		}
 	}

@@ -11,7 +11,7 @@ type Activity uint16
 const (
 	// Credit lets the source deliver messages.
 	Credit Activity = 1 << iota
-	// Starts take deliveries from the queue, for a handler or for a move.
+	// Starts take deliveries from the queue, for a handler, for the sender or for a move.
 	Starts
 	// Batches go to their handler once they are gathered.
 	Batches

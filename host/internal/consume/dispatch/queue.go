@@ -56,6 +56,7 @@ type key struct {
 	refs    int        // counts queued and snoozed jobs, plus one while the key is owned or in queue.freed
 	owner   *ownedKeys // the key set that holds this key; nil if the key is free
 	backlog fifo[job]  // jobs that wait for the owner to release the key
+	freed   bool       // the key is in queue.freed
 	wait    keyWait
 	passing
 }
@@ -114,6 +115,7 @@ type queue struct {
 
 	arrived  fifo[job]
 	due      fifo[job]
+	sends    fifo[job]  // stored publishes, which need no worker
 	setAside fifo[job]  // replayed dead letters that wait for a move to end
 	newTurns int        // new arrivals taken since the last due retry
 	stored   int        // the number of stored retries in q.due
@@ -126,7 +128,9 @@ type queue struct {
 	backlog  int // the number of jobs in all the keys' backlogs
 }
 
-func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.setAside.len() + q.backlog }
+func (q *queue) len() int {
+	return q.arrived.len() + q.due.len() + q.sends.len() + q.setAside.len() + q.backlog
+}
 
 // ready reports whether pop may find a job.
 func (q *queue) ready() bool {
@@ -140,6 +144,21 @@ func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.firs
 func (q *queue) pushDue(j job) {
 	q.due.push(j)
 	q.countDue(j, 1)
+}
+
+// pushSend queues stored publishes. The job takes its key at once, so that no worker starts a later job of that
+// key. If the key is in use, the job waits for it, and then for a worker.
+func (q *queue) pushSend(j job) {
+	switch k := j.key; {
+	case k == nil:
+	case k.owner == nil && !k.freed:
+		k.owner, k.ownerIsStored, j.ownsKey = &q.pinned, true, true
+	default:
+		k.pushBacklog(j)
+		q.backlog++
+		return
+	}
+	q.sends.push(j)
 }
 
 // pushFirst queues a job that a worker has just taken, ahead of the jobs that must follow it.
@@ -198,9 +217,8 @@ func (q *queue) dueIsNext() bool {
 	if q.yields != nil && q.yields(*q.due.first()) {
 		return false
 	}
-	if first := q.due.first().item; q.newFirst && first.Origin != stream.FromPlugin {
-		// Stored publishes need no handler, and new publishes may have to wait for them.
-		return first.Handled() || q.newTurns >= newPerStored
+	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
+		return q.newTurns >= newPerStored
 	}
 	return q.newTurns > 0
 }
@@ -225,7 +243,9 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		}
 	}
 	for !o.hasBacklog() && q.freed.len() > 0 {
-		if k := q.freed.pop(); k.backlog.len() > 0 {
+		k := q.freed.pop()
+		k.freed = false
+		if k.backlog.len() > 0 {
 			k.owner, o.keys = o, append(o.keys, k)
 		} else {
 			q.unref(k) // all the jobs that waited for this key have been removed
@@ -285,6 +305,7 @@ func (q *queue) free(k *key) {
 	}
 	k.owner, k.ownerIsStored, k.ownerCanStay, k.wait = nil, false, false, keyWait{}
 	if k.backlog.len() > 0 {
+		k.freed = true
 		q.freed.push(k)
 	} else {
 		q.unref(k)
@@ -317,6 +338,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 		return true
 	}
 	q.arrived.removeFunc(remove)
+	q.sends.removeFunc(remove)
 	q.setAside.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
 		q.countDue(j, -1) // count first, because removing the job recycles its item

@@ -103,7 +103,7 @@ func (d *Dispatcher) resize() {
 		return
 	}
 	fromJournal := d.queue.stored + d.queue.replayed
-	waiting := source.Unsettled() - d.queue.arrived.len() - fromJournal - d.pace.running
+	waiting := source.Unsettled() - d.queue.arrived.len() - d.queue.sends.len() - fromJournal - d.pace.running
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
 	}

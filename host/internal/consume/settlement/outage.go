@@ -27,6 +27,7 @@ type outage struct {
 	accepted time.Time        // when the destination last accepted a publish
 	quota    bool             // a full quota has refused a publish whose destination depends on the message
 	silent   bool             // the destination does not answer
+	backoff  time.Duration    // see publish.Wait.Backoff
 }
 
 // noPublishOutage is an outage of anything but a destination or its broker.
@@ -40,7 +41,7 @@ func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 		return noPublishOutage
 	}
 	wait := window.WaitFor(to.Name, fixed)
-	o := outage{blame: fate.BlameDependency, to: to, since: wait.Since, accepted: wait.Accepted, silent: wait.Silent}
+	o := outage{blame: fate.BlameDependency, to: to, since: wait.Since, accepted: wait.Accepted, silent: wait.Silent, backoff: wait.Backoff}
 	if wait.Down {
 		o.blame = fate.BlameConnection
 	} else if !wait.Refusing.IsZero() {
@@ -84,7 +85,7 @@ const (
 	outageCheck   = time.Second
 	overflowCheck = 250 * time.Millisecond // for a source that drops messages when it is full
 	// probeCheck is short, so that a refused probe soon returns to the journal, where an operator can cancel it.
-	// It also applies while new publishes wait in memory for stored ones.
+	// It also applies while publishes are withheld.
 	probeCheck = 20 * time.Millisecond
 )
 
@@ -135,13 +136,21 @@ func (w *outageWatch) onAlarm() {
 	e.backlogs.review()
 	w.due = time.Time{}
 	switch {
-	case w.congestion.withholds():
+	case w.withholds():
 		w.checkIn(probeCheck)
 	case waiting:
 		w.start()
 	case (len(w.congestion.detours) > 0 || len(e.backlogs.all) > 0) && e.Phase() == Running:
 		w.checkIn(outageCheck)
 	}
+}
+
+// withholds reports whether any publish waits in memory for a detour. The lock is held.
+func (w *outageWatch) withholds() bool {
+	return slices.ContainsFunc(w.e.active, func(s *Settlement) bool {
+		d, ok := s.waiter.current.(*sends)
+		return ok && d.behind.Load() != nil
+	})
 }
 
 // endStuckProbe ends a circuit breaker's probe whose publishes wait for an outage, because no other
@@ -209,11 +218,15 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 // chooseOverdue returns the deliveries that must be transferred now, oldest first. The lock is held.
 func chooseOverdue(candidates []*sends) (overdue []*sends) {
 	sortByArrival(candidates)
-	blocked := make(map[*detour]bool) // the detours with an earlier delivery that is not ready to be stored
+	blocked := make(map[core.Destination]bool) // the groups with an earlier delivery that is not ready to be stored
 	for _, d := range candidates {
 		o, behind := d.outage(), d.behind.Load()
-		if behind != nil && (blocked[behind] || d.awaitsOtherReceipts(o)) {
-			blocked[behind] = true
+		group := o.to
+		if behind != nil {
+			group = behind.to
+		}
+		if (behind != nil || o.blame != fate.BlameDependency) && (blocked[group] || d.awaitsOtherReceipts()) {
+			blocked[group] = true
 		} else if d.mustTransfer(o) {
 			overdue = append(overdue, d)
 		}
@@ -221,17 +234,18 @@ func chooseOverdue(candidates []*sends) (overdue []*sends) {
 	return overdue
 }
 
-// awaitsOtherReceipts reports whether a delivery with withheld publishes should first get the receipts of its
-// other publishes. Only the withheld ones are then stored, so a slow destination delays no other.
-func (d *sends) awaitsOtherReceipts(o outage) bool {
-	patient := time.Since(d.began) < fate.OverflowPatience || d.drains() // after a restart, the receipts would be lost
-	if o.blame != fate.BlameDependency || !patient {
+// awaitsOtherReceipts reports whether a delivery should first get the receipts of its publishes to working
+// destinations. Only the others are then stored, so a slow or failing destination delays no other. The lock is held.
+func (d *sends) awaitsOtherReceipts() bool {
+	patient := time.Since(d.began) < fate.OverflowPatience && d.s.e.Phase() < Cancelled
+	restarts := d.drains() && d.followsStored() // the receipts would be lost
+	if !patient && !restarts {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range d.all {
-		if one := &d.all[i]; !one.withheld && !one.answered {
+		if one := &d.all[i]; !one.withheld && !one.failing && !one.answered {
 			return true
 		}
 	}
@@ -280,6 +294,9 @@ func (d *sends) mustTransfer(o outage) bool {
 	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
 		return false
 	}
+	if d.state == sendsTransferring && d.behind.Load() != nil { // withholdFailing has decided
+		return true
+	}
 	if d.queued.Load() { // time spent waiting for a slow link counts like an outage
 		o.since = clock.Earliest(o.since, d.began)
 	}
@@ -302,8 +319,22 @@ func (d *sends) mustTransfer(o outage) bool {
 	return true
 }
 
+// withholdFailing marks the publishes of a new delivery that must wait elsewhere at once, because of an outage. It
+// returns a detour for that delivery alone, or nil.
+func (d *sends) withholdFailing() *detour {
+	if !d.mustTransfer(d.outage()) {
+		return nil
+	}
+	renews := d.s.decision.fate.Action == fate.WaitInQueue // the handler will repeat all its publishes
+	for i := range d.all {
+		d.all[i].withheld = d.all[i].failing || renews
+	}
+	return &detour{to: d.s.decision.outage.to}
+}
+
 // outage returns the longest outage that the publishes wait for. Without one, it sets only the destination of
 // an unconfirmed publish. It returns zero if any unconfirmed publish must keep waiting in memory.
+// It also updates send.failing.
 func (d *sends) outage() (longest outage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -316,6 +347,7 @@ func (d *sends) outage() (longest outage) {
 			return outage{}
 		}
 		o := d.s.e.outageOf(one.to, one.Fixed)
+		one.failing = !o.since.IsZero()
 		// There can be any number of computed topics, so they wait as one group. A stored message whose own
 		// topic fails waits separately, or it would block the others.
 		if apart := o.blame == fate.BlameDestination && d.s.stored(); !one.Fixed && !apart {
@@ -356,6 +388,7 @@ type congestion struct {
 //  3. When all stored publishes have gone to the publish window, the waiting ones follow, and the detour ends.
 //
 // A disconnect or a refusal ends it at once, so that new messages need not wait for an outage's backlog.
+// An outage therefore has no shared detour; see sends.withholdFailing.
 // While the journal is down, it lasts only as long as the destination is slow.
 type detour struct {
 	to      core.Destination // like localretry.Entry.Awaits
@@ -374,14 +407,6 @@ func (c *congestion) update() {
 	for _, via := range c.detours {
 		c.review(via)
 	}
-}
-
-// withholds reports whether any publish waits in memory for a detour. The subscription's lock is held.
-func (c *congestion) withholds() bool {
-	return len(c.detours) > 0 && slices.ContainsFunc(c.e.active, func(s *Settlement) bool {
-		d, ok := s.waiter.current.(*sends)
-		return ok && d.behind.Load() != nil
-	})
 }
 
 // findSlow starts a detour for each destination with an overdue publish.

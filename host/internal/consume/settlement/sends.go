@@ -61,6 +61,7 @@ type send struct {
 	window       *publish.Window
 	transferable bool // during an outage, the publish may wait in the journal or the source's queue
 	withheld     bool // the publish goes to its window only when the detour in sends.behind ends
+	failing      bool // its endpoint or destination had an outage at the latest check
 	answered     bool
 	receipt      frame.Receipt
 }
@@ -90,10 +91,8 @@ func sendAll(s *Settlement) {
 	var behind *detour
 	if ok && d.inOutage.Urgent {
 		behind = e.outages.congestion.withhold(d)
-		if behind == nil && d.mustTransfer(d.outage()) {
-			e.outages.check() // transfer earlier deliveries first, to keep their order
-			transfer{s}.start(publishes)
-			return
+		if behind == nil {
+			behind = d.withholdFailing()
 		}
 	}
 	if s.stored() {
@@ -409,7 +408,7 @@ func (d *sends) decide(f sendsFailure) {
 	stores := f.follows && f.state == sendsTransferring
 	mustLeave := s.leaving() && !stores || f.state == sendsReassigned
 	switch {
-	case f.cutShort, f.takenBack, couldWait && mustLeave: // the message leaves this replica, at no cost in attempts
+	case f.cutShort && !stores, f.takenBack, couldWait && mustLeave: // the message leaves this replica, at no cost in attempts
 		if f.state != sendsTransferring {
 			s.decision.outage = noPublishOutage
 		}
@@ -440,10 +439,11 @@ func (d *sends) transfer(unsent []int) {
 // overQuota reports whether full quotas have refused all the given publishes, and the journal can keep them. Unlike
 // a missing or forbidden topic, a full one exists, so it is worth waiting for even if the message chose it.
 func (d *sends) overQuota(unsent []int) bool {
-	return d.inOutage.Refuge == fate.WaitInJournal && !slices.ContainsFunc(unsent, func(i int) bool {
-		one := &d.all[i]
-		return !one.transferable || one.receipt.Fault == nil || one.receipt.Fault.Code != core.FaultExhausted
-	})
+	return d.inOutage.Refuge == fate.WaitInJournal && !slices.ContainsFunc(unsent, func(i int) bool { return !d.all[i].overQuota() })
+}
+
+func (one *send) overQuota() bool {
+	return one.transferable && one.receipt.Fault != nil && one.receipt.Fault.Code == core.FaultExhausted
 }
 
 // leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or unconfirmed
@@ -461,12 +461,13 @@ func (d *sends) leaveToSource(shutdown, handover bool) {
 }
 
 // unsent returns the indexes of the publishes that failed. outage means that all of them were
-// still waiting for an outage to end.
+// still waiting for an outage to end. Any that a full quota has refused can wait with those.
 func (d *sends) unsent() (failed []int, outage bool) {
 	s := d.s
 	d.mu.Lock()
 	outage = d.stopped
 	d.mu.Unlock()
+	anyBlameless := false
 	for i := range d.all {
 		one := &d.all[i]
 		if one.Resent() { // a crashed in-process transport may still be reading the frame
@@ -486,9 +487,11 @@ func (d *sends) unsent() (failed []int, outage bool) {
 			continue
 		}
 		failed = append(failed, i)
-		outage = outage && one.blameless()
+		blameless := outage && one.blameless()
+		anyBlameless = anyBlameless || blameless
+		outage = outage && (blameless || one.overQuota() && d.inOutage.Refuge == fate.WaitInJournal)
 	}
-	return failed, outage
+	return failed, outage && anyBlameless
 }
 
 // failedResult returns the result that replaces the handler's because publish i has failed.

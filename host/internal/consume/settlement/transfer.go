@@ -101,14 +101,18 @@ func (e *Executor) AwaitReceipts(item *stream.Item) {
 	s := e.Get()
 	s.Begin(item)
 	s.Key = item.OrderKey
-	e.Lock.After(func() {
-		var result HandlerResult
-		s.Open()
-		s.Decide(&result, false)
-		if s.Settle(&result) {
-			e.Put(s)
-		}
-	})
+	e.Lock.After(s.SendStored)
+}
+
+// SendStored sends the publishes of a delivery whose handler has already succeeded, after Begin. The caller does not
+// hold the lock, and must not touch s afterwards.
+func (s *Settlement) SendStored() {
+	var result HandlerResult
+	s.Open()
+	s.Decide(&result, false)
+	if s.Settle(&result) {
+		s.e.Put(s)
+	}
 }
 
 // finishReleased removes an entry whose publishes were confirmed after its release, so that a restart or another
@@ -231,15 +235,19 @@ func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 // ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped
 // refusing. A reconnect or a late receipt is noticed anyway, so those outages need few probes.
 func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
+	if window := e.o.PublishWindows(to.Endpoint); window != nil {
+		window.NoteAwaited(to.Name)
+	}
 	switch o := e.outageOf(to, true); {
 	case o.blame == fate.BlameDependency:
 		return 0
 	case o.blame == fate.BlameConnection, o.silent:
 		return plainRetry
 	case time.Since(o.accepted) < recentlyAccepted:
-		return busyRetry
+		return max(busyRetry, o.backoff)
+	default:
+		return max(refusedRetry, o.backoff)
 	}
-	return refusedRetry
 }
 
 // add starts tracking a destination's backlog, before a message is stored for it. The flag returning is set if

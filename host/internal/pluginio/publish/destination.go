@@ -20,6 +20,8 @@ const (
 	// forgetCopyAfter applies to copies, and must exceed the longest time that a copy stays parked.
 	forgetAfter     = 2 * time.Minute
 	forgetCopyAfter = 7 * time.Minute
+	// awaitedFor is how long a call of NoteAwaited lasts.
+	awaitedFor = 5 * time.Second
 )
 
 // destination is the state of a destination that has recently failed or been slow. Healthy
@@ -33,6 +35,7 @@ type destination struct {
 	refusals
 	slowness
 	waiters int
+	noted   time.Time      // the latest call of NoteAwaited
 	outbox  *blockedOutbox // nil unless outbox messages wait for this destination
 
 	warned      time.Time // when a failure was last logged
@@ -43,6 +46,9 @@ type destination struct {
 func (d *destination) queueing() bool { return d.deferring() || d.slow }
 
 func (d *destination) idle() bool { return !d.queueing() && d.waiters == 0 }
+
+// awaited reports whether messages wait for the destination outside the window.
+func (d *destination) awaited() bool { return d.waiters > 0 || time.Since(d.noted) < awaitedFor }
 
 // refusals holds the publishes that wait for a destination that has refused messages.
 //
@@ -60,6 +66,9 @@ type refusals struct {
 
 	delays  backoff.Sequence
 	retryAt time.Time
+	// backoff is the least delay after a partial refusal, and otherwise 0. Each try then duplicates the message
+	// in the destination's other queues.
+	backoff time.Duration
 	turn    *turn // the rate limiter's slot for the next probe; nil once it is granted
 	mayTry  bool  // the rate limiter has allowed the next probe
 }
@@ -77,17 +86,20 @@ func (r *refusals) defers(p *Item) bool {
 }
 
 // refuse notes that the destination has refused p. lastSeq is the seq of the window's newest publish.
-func (r *refusals) refuse(p *Item, f *core.Fault, lastSeq uint64) {
-	first := r.fault == nil
+func (r *refusals) refuse(p *Item, receipt frame.Receipt, lastSeq uint64) {
+	f, first := receipt.Fault, r.fault == nil
 	if first {
 		r.firstRefused = time.Now()
 	}
 	if first && !r.deferring() {
 		r.refusingSince = time.Now()
 	}
-	r.fault, r.lastDeferred = f, lastSeq
+	r.fault, r.lastDeferred, r.backoff = f, lastSeq, 0
+	if receipt.Status == frame.ReceiptUnknown && f.Code == core.FaultConflict {
+		r.backoff = backoff.ByAge(time.Since(r.firstRefused))
+	}
 	if first || p == r.probe {
-		r.retryAt = time.Now().Add(max(f.RetryAfter, r.delays.Next()))
+		r.retryAt = time.Now().Add(max(f.RetryAfter, r.delays.Next(), r.backoff))
 		if p.Fixed {
 			r.refusedID = p.Out.Message.ID()
 		}
@@ -163,7 +175,7 @@ func (w *Window) sweep() {
 			d.answeredAt = time.Now()
 		case d.silent():
 			w.logFailure(d)
-		case d.idle() && time.Now().After(d.expires):
+		case d.idle() && !d.awaited() && time.Now().After(d.expires):
 			w.forget(d)
 		}
 	}
@@ -250,7 +262,7 @@ func (w *Window) noteReceipt(p *Item, r frame.Receipt) {
 		}
 	case !p.isReply() && w.blame(r) == BlameDestination: // a reply fails if the requester has gone, which is not an outage
 		d = w.track(p)
-		d.refuse(p, r.Fault, w.lastSeq)
+		d.refuse(p, r, w.lastSeq)
 		if p.Fixed && p.Kind != KindCopy { // the outbox reports its own failures, with their IDs
 			w.logFailure(d)
 		}
@@ -264,7 +276,7 @@ func (w *Window) accept(d *destination, p *Item) {
 	}
 	w.turns.cancel(d.turn)
 	d.fault, d.refusedID, d.turn, d.mayTry = nil, "", nil, false
-	d.acceptedAt = time.Now()
+	d.acceptedAt, d.backoff = time.Now(), 0
 	d.delays.Reset()
 }
 

@@ -35,7 +35,7 @@ type Failure struct {
 	Since    time.Time
 	Latest   time.Time // when the destination last refused a message or was found silent
 	Waiting  int       // the number of publishes in memory that wait for the destination
-	Awaited  bool      // the destination has a Waiter
+	Awaited  bool      // messages wait for the destination outside the window
 	Copy     bool      // the latest failure was of a retry copy or dead letter
 	OutboxID string    // the message that blocks the destination's outbox, if any
 	Unlisted int       // how many of the endpoint's failing destinations Failing has left out
@@ -50,6 +50,8 @@ type Wait struct {
 	Refusing time.Time
 	Accepted time.Time // when the destination last accepted a publish, if it has failed recently
 	Silent   bool      // the destination does not answer
+	// Backoff is the least time between two tries, if the destination stores each in some of its queues.
+	Backoff time.Duration
 }
 
 // WaitFor returns why publishes to the named destination wait. fixed means that the name does not depend on
@@ -66,7 +68,7 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 		} else if fixed && d.deferring() {
 			wait.Since = d.refusingSince
 		}
-		wait.Accepted = d.acceptedAt
+		wait.Accepted, wait.Backoff = d.acceptedAt, d.backoff
 	}
 	if w.interrupted() {
 		wait.Since, wait.Down = clock.Earliest(wait.Since, w.outage.began), true
@@ -76,6 +78,16 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 
 // FailingSince returns when publishes to a fixed destination began to wait, or zero.
 func (w *Window) FailingSince(name string) time.Time { return w.WaitFor(name, true).Since }
+
+// NoteAwaited notes that stored messages wait for the named destination. If that is failing, regular calls keep it
+// reported between tries that are minutes apart.
+func (w *Window) NoteAwaited(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if d := w.destinations[name]; d != nil && d.fault != nil && time.Since(d.updated) < forgetCopyAfter {
+		d.noted = time.Now()
+	}
+}
 
 // LogFailure logs that messages wait outside the window for the named destination, if that is failing.
 func (w *Window) LogFailure(name string) {
@@ -177,7 +189,7 @@ func (d *destination) reportedSince() time.Time {
 // describe returns the destination's failure. Its Err is nil if there is none.
 func (d *destination) describe() Failure {
 	f := Failure{
-		Name: d.name, Since: d.reportedSince(), Latest: d.updated, Awaited: d.waiters > 0, Copy: d.ofCopy,
+		Name: d.name, Since: d.reportedSince(), Latest: d.updated, Awaited: d.awaited(), Copy: d.ofCopy,
 		Waiting: d.deferred.len() + d.queued.len() + d.used.messages,
 	}
 	switch {

@@ -123,7 +123,10 @@ func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now t
 	defer q.f.mu.Unlock()
 	c = localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
 	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
-	c.Messages = min(q.Target.Capacity+ahead-queued, limit)
+	c.Messages = limit
+	if g == nil || g.needsWorkers {
+		c.Messages = min(q.Target.Capacity+ahead-queued, limit)
+	}
 	if g == nil {
 		c.Bytes = q.memory.Limit(waiting+q.groupBytes()) - q.bytes
 		c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
@@ -234,12 +237,15 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
 	newGroup := q.groups[w.entry.Awaits] == nil
+	if g != nil && g.failing && w.op == opRemove {
+		q.probes.succeeded()
+	}
 	w.joins = q.group(w.entry.Awaits)
 	if w.op == opRelease {
 		w.joins = g
 	}
 	g.noteDuration(l, now.Sub(claimedAt))
-	g.noteResult(e, l, &w, newGroup, now)
+	g.noteResult(e, l, &w, newGroup && g.sortsSlowly(len(q.groups), now), now)
 	switch {
 	case l.Line == nil:
 	// The key's later entries may run at once only after an ack. After any other result they wait for the

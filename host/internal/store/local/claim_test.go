@@ -43,7 +43,7 @@ func TestEntriesThatWereStoredInFlightDoNotRaiseTheLimitOfClaims(t *testing.T) {
 	g := &waitGroup{awaits: core.Destination{Endpoint: "uplink"}, limit: 1}
 	entries, locals := make([]localretry.Entry, 100), make([]stream.Local, 100)
 	for i := range entries {
-		locals[i].JustAdded = true
+		locals[i] = stream.Local{JustAdded: true, Past: new(stream.Past)}
 		g.noteClaim(&entries[i], &locals[i])
 	}
 	for i := range entries {

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -21,8 +22,14 @@ const (
 	// probePatience is how long a group waits for results from its claimed entries before it doubles its
 	// limit anyway. Until then the probe runs alone, in case it breaks the connection.
 	probePatience = 10 * time.Second
-	// probeSpacing limits a subscription to 25 probes a second, however many destinations fail.
+	// probeSpacing limits a subscription to 25 failed probes a second, however many destinations fail.
 	probeSpacing = 40 * time.Millisecond
+	// If entries wait for more than manyFailing destinations, the failing ones back off by their age.
+	manyFailing = 100
+	// justFailed is the age up to which a failing destination is tried before older ones.
+	justFailed = 30 * time.Second
+	// maxSorted is how many destinations the rate of probes can try within the longest backoff.
+	maxSorted = int(backoff.MaxByAge / probeSpacing)
 	// quotaDelay is the least time from a full quota's refusal to the next probe. Most quotas count per second.
 	quotaDelay = time.Second
 	// writePatience is how long a group's writes may go without a commit before the journal counts as hung.
@@ -54,9 +61,12 @@ type waitGroup struct {
 	grown    time.Time     // when the limit last changed
 	returned time.Time     // when an entry last had to wait again
 	rest     time.Duration // the least time from then to the next probe
-	// sorting means that the latest probe has left for its own topic's group, because that topic's quota is full.
-	// The next entries are probes too, so that each full topic does not cost the others a quotaDelay.
-	sorting bool
+	since    time.Time     // when the group began, or when one of its entries last finished
+	// sorting, if set, is the time since which every probe has left for its own topic's group, because that topic's
+	// quota is full. The next entries are probes too, so that each full topic does not cost the others a quotaDelay.
+	sorting time.Time
+	// needsWorkers means that the latest claimed entry must run its handler again. Stored publishes need not.
+	needsWorkers bool
 
 	quickest time.Duration // the shortest time from a claim to the confirmation of its publishes
 	lag      time.Duration // how much longer than that the latest confirmation took
@@ -64,7 +74,7 @@ type waitGroup struct {
 	// An entry is first written, then unclaimed, and then unsent until its publishes reach the window.
 	writing   int          // queued writes that put an entry in the group
 	unclaimed bool         // the journal has an entry to claim
-	unsent    atomic.Int64 // claimed entries that wait for a worker
+	unsent    atomic.Int64 // claimed entries that have not started
 
 	written time.Time // when one of those writes was last committed, or when the first was queued
 
@@ -97,7 +107,7 @@ func (q *Queue) Unsent(to core.Destination) Unsent {
 // group returns the group of a destination, or nil for the zero Destination. The caller holds the lock.
 func (q *Queue) group(to core.Destination) *waitGroup {
 	if !to.IsZero() && q.groups[to] == nil {
-		q.groups[to] = &waitGroup{awaits: to, limit: 1, quickest: math.MaxInt64}
+		q.groups[to] = &waitGroup{awaits: to, limit: 1, since: time.Now(), quickest: math.MaxInt64}
 	}
 	return q.groups[to]
 }
@@ -125,15 +135,23 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if l.JustAdded { // the group has not admitted this entry, so it must not use up the limit
 		g.grow(1, time.Now())
 	}
-	l.Probe = g.probing() || g.sorting
+	l.Probe = g.probing() || !g.sorting.IsZero()
+	g.needsWorkers = l.Past.Publishes.Empty()
 }
 
 // probing reports whether an entry has had to wait again, and none has succeeded since.
 func (g *waitGroup) probing() bool { return g.limit == 1 && !g.returned.IsZero() }
 
-// noteResult ends the claim of an entry, and adjusts the limit to its result. newGroup means that the entry is the
-// first to wait in the group that it joins. g may be nil.
-func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, newGroup bool, now time.Time) {
+// sortsSlowly reports whether a probe that finds another full topic must delay the next one. It must at first, in
+// case one quota covers all topics and is about to be renewed. Later, that would only keep a topic that has
+// just failed behind all the full ones. g may be nil.
+func (g *waitGroup) sortsSlowly(groups int, now time.Time) bool {
+	return g == nil || g.sorting.IsZero() || now.Sub(g.sorting) < 2*quotaDelay || groups >= maxSorted
+}
+
+// noteResult ends the claim of an entry, and adjusts the limit to its result. slowly means that the entry is the
+// first to wait in the group that it joins, and that g sorts slowly. g may be nil.
+func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, slowly bool, now time.Time) {
 	if g == nil {
 		return
 	}
@@ -143,14 +161,22 @@ func (g *waitGroup) noteResult(e *localretry.Entry, l *stream.Local, w *write, n
 	if w.op == opRelease {
 		return
 	}
+	if w.op == opRemove {
+		g.since = now
+	}
 	returns := w.entry.Awaits == g.awaits
-	g.sorting = l.Probe && l.Past.OverQuota && !returns
+	sorted := l.Probe && l.Past.OverQuota && !returns
+	if sorted {
+		g.sorting = clock.Earliest(g.sorting, now)
+	} else {
+		g.sorting = time.Time{}
+	}
 	switch {
 	case returns && l.Past.OverQuota:
 		g.restart(quotaDelay, now)
 	case returns:
 		g.restart(0, now)
-	case g.sorting && newGroup:
+	case sorted && slowly:
 		g.restart(probeSpacing, now)
 	case l.JustAdded: // undo noteClaim's increase
 		g.limit, g.grown = max(g.limit-1, 1), now
@@ -199,7 +225,7 @@ func (q *Queue) groupBytes() (n int64) {
 }
 
 // due returns when the destination's waiting entries may be claimed. probeDelay is the result of Target.ProbeDelay.
-func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
+func (g *waitGroup) due(probeDelay time.Duration, byAge bool, now time.Time) time.Time {
 	if probeDelay > 0 && !g.failing && g.entries == 0 { // no claimed entry can fail and reset the limit
 		g.limit = 1
 	}
@@ -210,11 +236,15 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 	case now.Sub(g.grown) >= probePatience:
 		g.grow(g.limit, now)
 	}
+	if g.failing && byAge {
+		probeDelay = max(probeDelay, backoff.ByAge(g.returned.Sub(g.since)))
+	}
 	return g.returned.Add(max(probeDelay, g.rest))
 }
 
 // dueGroups returns the destinations whose waiting entries may be claimed now, and when the next other one is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
+	var probes []*waitGroup
 	// Iterate backward, so that a topic's own group precedes its endpoint's group, which has the topic's newer entries.
 	waits := stored.Waits(*s)
 	for _, w := range slices.Backward(waits) {
@@ -222,21 +252,48 @@ func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup,
 			continue
 		}
 		probeDelay := q.Target.ProbeDelay(w.Awaits)
-		if probeDelay > 0 {
-			probeDelay = max(probeDelay, time.Duration(len(waits))*probeSpacing)
-		}
 		q.f.mu.Lock()
 		g := q.group(w.Awaits)
-		at := g.due(probeDelay, now)
-		q.f.mu.Unlock()
-		if at.After(now) {
+		switch at := g.due(probeDelay, len(waits) > manyFailing, now); {
+		case at.After(now):
 			next = clock.Earliest(next, at)
-		} else {
+		case g.failing && g.entries < g.limit:
+			probes = append(probes, g)
+		default:
 			due = append(due, g)
 		}
+		q.f.mu.Unlock()
 	}
-	return due, next
+	return append(q.chooseProbes(probes, now), due...), next
 }
+
+// chooseProbes returns as many of the failing destinations as the rate of probes allows. Those that have just
+// failed go first, and the others take turns. The rest wait for a later round.
+func (q *Queue) chooseProbes(due []*waitGroup, now time.Time) []*waitGroup {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	age := func(g *waitGroup) time.Duration { return min(now.Sub(g.since), justFailed) }
+	slices.SortFunc(due, func(a, b *waitGroup) int {
+		return cmp.Or(cmp.Compare(age(a), age(b)), a.returned.Compare(b.returned))
+	})
+	return due[:q.probes.take(len(due), now)]
+}
+
+// probeRate allows a probe every probeSpacing, and manyFailing at once after a quiet time.
+type probeRate struct{ used time.Time }
+
+// take returns how many of n probes may start now.
+func (r *probeRate) take(n int, now time.Time) int {
+	if earliest := now.Add(-manyFailing * probeSpacing); r.used.Before(earliest) {
+		r.used = earliest
+	}
+	n = min(n, int(now.Sub(r.used)/probeSpacing))
+	r.used = r.used.Add(time.Duration(n) * probeSpacing)
+	return n
+}
+
+// succeeded allows two more probes, so that topics that recover together are not tried 25 at a time.
+func (r *probeRate) succeeded() { r.used = r.used.Add(-2 * probeSpacing) }
 
 // updateGroups applies new stats, and forgets the destinations that no entry waits for. The caller holds the lock.
 func (q *Queue) updateGroups() {

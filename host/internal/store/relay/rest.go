@@ -66,7 +66,7 @@ func (rs *rests) note(tried result) {
 	if tried.outage.Blame == publish.BlameDestination {
 		r.waiter.ReportOutbox(publish.Head{OutboxID: stored.OutboxID(tried.blocked.ID), MessageID: m.ID(), Fault: tried.outage.Fault})
 	}
-	r.waiter.Retry(r.delays.Next())
+	r.waiter.Retry(max(r.delays.Next(), rs.window.WaitFor(r.name, true).Backoff))
 }
 
 func (rs *rests) onTurn(r *rest) {
