@@ -103,7 +103,9 @@ func recordStream(t *testing.T, release string) {
 func recordReport(t *testing.T, release string) {
 	settings := filepath.Join(t.TempDir(), "settings.yaml")
 	write(t, settings, []byte(`path: "{dir}/log.ss"`))
-	longshore(t, "", "", "conform", filepath.Join(bin, "longshore-transport-file"), "--settings", settings,
+	options := filepath.Join(t.TempDir(), "options.yaml")
+	write(t, options, []byte("start: end"))
+	longshore(t, "", "", "conform", filepath.Join(bin, "longshore-transport-file"), "--settings", settings, "--options", options,
 		"--run", "^(describe|unsettled)/", "--card", filepath.Join(release, "report.json"))
 }
 

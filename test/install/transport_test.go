@@ -34,7 +34,7 @@ func (u user) shipATransport() {
 
 	u.sh(`mkdir old new
 		echo 'endpoints: {q: {transport: harbour}}
-subscriptions: [{from: q, name: jobs, exec: {command: [cat]}}]' | tee old/service.yaml new/service.yaml
+subscriptions: [{from: q, name: jobs, lossy: true, exec: {command: [cat]}}]' | tee old/service.yaml new/service.yaml
 		read -r sum archive < site/v0.1.0/SHA256SUMS
 		longshore plugin install "$SITE/v0.1.0/$archive?token=secret" --sha256 "$sum"
 		longshore plugin lock old/service.yaml --add "site/v0.1.0/$archive" --checksums "$SITE/v0.1.0/SHA256SUMS?token=secret"
