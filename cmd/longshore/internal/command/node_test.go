@@ -41,16 +41,16 @@ func TestErrorOfNodeIsWhatItThrew(t *testing.T) {
 	}
 }
 
-func TestNodeWorkerThatReadsAheadWhileConnectingIsAnOutage(t *testing.T) {
+func TestNodeWorkerThatConnectsBeforeItReadsIsAnOutage(t *testing.T) {
 	t.Chdir(t.TempDir())
-	p := &Pool{margin: waittest.Timeout, Command: node(t, "worker.mjs", `
+	p := &Pool{Command: node(t, "worker.mjs", `
 		import { existsSync } from "node:fs";
 		import { createInterface } from "node:readline";
 		import { setTimeout } from "node:timers/promises";
 
-		const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 		await setTimeout(50);
 		if (existsSync("down")) throw new Error("connection refused");
+		const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 		const request = JSON.parse((await lines.next()).value);
 		console.log(JSON.stringify({ id: request.id }));
 		process.exit();`)}
@@ -58,8 +58,8 @@ func TestNodeWorkerThatReadsAheadWhileConnectingIsAnOutage(t *testing.T) {
 	workerPID(t, p)
 	<-p.idle[0].exited
 	filetest.Write(t, "down", "")
-	wantOutage(t, p, "Error: connection refused")
+	down := wantOutage(t, p, "Error: connection refused")
 	os.Remove("down")
-	p.setNextStart(0)
+	waittest.Until(t, "the outage ends", down.Recovered)
 	workerPID(t, p)
 }
