@@ -53,7 +53,7 @@ func run(args []string) error {
 		if err != nil {
 			return err
 		}
-		defer j.Close()
+		defer func() { _ = j.Close() }()
 		h := host.New(host.WithJournal(j))
 		read(h, path, group, os.Stdout)
 		return host.RunUntilSignal(context.Background(), h)

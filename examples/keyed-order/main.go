@@ -55,7 +55,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 		if err != nil {
 			return err
 		}
-		defer j.Close()
+		defer func() { _ = j.Close() }()
 		h := host.New(host.WithJournal(j))
 		consumer(h, url, name, entries)
 		stop, err := serve(ctx, h)

@@ -63,7 +63,7 @@ func run(ctx context.Context, jobs int, workers ...string) error {
 		if err != nil {
 			return err
 		}
-		defer j.Close()
+		defer func() { _ = j.Close() }()
 		w := host.New(host.WithJournal(j))
 		work(w, name, queue.Addresses()[0], done)
 		stop, err := serve(ctx, w)

@@ -69,7 +69,7 @@ func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 	if err != nil {
 		return err
 	}
-	defer j.Close()
+	defer func() { _ = j.Close() }()
 	h := host.New(host.WithJournal(j))
 	done := make(chan Report)
 	publisher := producer(h, url, done)
@@ -140,7 +140,7 @@ func worker(ctx context.Context, url mqtt.URL, name string) error {
 	if err != nil {
 		return err
 	}
-	defer j.Close()
+	defer func() { _ = j.Close() }()
 	h := host.New(host.WithJournal(j))
 	work(h, url, name, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
 	stop, err := serve(ctx, h)
