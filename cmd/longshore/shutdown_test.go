@@ -117,7 +117,7 @@ func TestDrainLimit(t *testing.T) {
 	programtest.AwaitPID(t, pidFile)
 	s.signal(t, syscall.SIGTERM)
 	s.wantExit(t, 5)
-	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
+	if len(s.log.Lines("longshore: shutdown left work unfinished: ", "subscription orders of endpoint pipe: ")) != 1 {
 		t.Errorf("the log does not report the unfinished work:\n%s", s.log.String())
 	}
 	if strings.Contains(s.log.String(), "L-CAP-DL") {

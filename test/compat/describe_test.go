@@ -17,6 +17,7 @@ import (
 // changelog gives the upgrade steps.
 var saferDefaults = map[string][]string{
 	"file":   {".schemas.settings.properties.fsync.default changed from none to each"},
+	"mqtt":   {".schemas.settings.properties.clean_start.default was removed"},
 	"pulsar": {".schemas.subscription.properties.initial_position.default was removed"},
 }
 

@@ -73,7 +73,8 @@ func runForStatus(t *testing.T, status int, dir, input string, args ...string) (
 	}
 	var printed, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &printed, &errs
-	if err := cmd.Run(); cmd.ProcessState.ExitCode() != status {
+	err := cmd.Run()
+	if cmd.ProcessState.ExitCode() != status {
 		t.Fatalf("%s: got %v, want status %d:\n%s", strings.Join(args, " "), err, status, errs.String())
 	}
 	return stamp.ReplaceAllString(printed.String(), "[TIME | "), errs.String()

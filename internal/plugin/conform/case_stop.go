@@ -10,13 +10,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 func stopCases() []Case {
 	return append([]Case{
 		{
 			ID: "stop/idle", Section: sectionStreams,
-			Claim:   "An idle subscription answers stop with an ended message without a fault, and closes the stream after the host's half-close.",
+			Claim:   "An idle subscription answers stop, also with drain, with an ended message without a fault, and closes the stream after the host's half-close.",
 			Fix:     "On stop, interrupt the pending receive and send an ended message without a fault.",
 			Applies: ifSubscribes, Run: caseStopWhileIdle,
 		},
@@ -60,11 +61,11 @@ func stopCases() []Case {
 }
 
 // caseStopWhileIdle stops an idle subscription at three points: before any credit,
-// after credit, and after its deliveries are settled.
+// after credit, and after its deliveries are settled. It then drains one, which may end the input.
 func caseStopWhileIdle(t *Trial) {
 	p := t.StartConnected()
-	checkStop := func(when string, s *Sub) {
-		s.Stop()
+	checkStop := func(when string, s *Sub, drain bool) {
+		s.stop(&transportpb.SubscribeStop{Drain: drain})
 		s.mu.Lock()
 		fault := convert.ToFault(s.ended.GetFault())
 		s.mu.Unlock()
@@ -73,14 +74,15 @@ func caseStopWhileIdle(t *Trial) {
 		}
 		s.HalfClose()
 	}
-	checkStop("before any credit", p.Open(t.registration()))
-	checkStop("with credit and nothing to deliver", p.Subscribe())
+	checkStop("before any credit", p.Open(t.registration()), false)
+	checkStop("with credit and nothing to deliver", p.Subscribe(), false)
 	if t.Info.whyCannotFeed() == "" {
 		s := p.Subscribe()
 		s.Finish(s.feedAndTake(3)...)
 		s.Barrier()
-		checkStop("after everything was settled", s)
+		checkStop("after everything was settled", s, false)
 	}
+	checkStop("with drain", p.Subscribe(), true)
 	p.Close()
 }
 

@@ -38,6 +38,7 @@ func TestEveryOptionalInterfaceHasACase(t *testing.T) {
 	caseOf := map[string]string{
 		"Addresser":          "setup/addresses",
 		"DestinationFinder":  "publish/find-destination",
+		"Drainer":            "stop/idle",
 		"Finisher":           "unsettled/count-after-restart",
 		"HandoverRequester":  "unsettled/handover",
 		"Holder":             "settle/requeue-delayed",

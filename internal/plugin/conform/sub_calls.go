@@ -215,8 +215,10 @@ func (s *Sub) Barrier() {
 }
 
 // Stop sends the "stop" message and waits for the plugin's "ended" message.
-func (s *Sub) Stop() {
-	s.sendRequest(&frame.SubscribeRequest{Stop: &transportpb.SubscribeStop{}})
+func (s *Sub) Stop() { s.stop(&transportpb.SubscribeStop{}) }
+
+func (s *Sub) stop(request *transportpb.SubscribeStop) {
+	s.sendRequest(&frame.SubscribeRequest{Stop: request})
 	if !s.waitFor(func() bool { return s.ended != nil || s.streamDone }) {
 		s.t.abortf(fixEnded, "the plugin did not answer stop with an ended message within %v", s.t.Subject.Wait)
 	}
