@@ -263,6 +263,9 @@ func (d *Dispatcher) SampleHandlers() {
 		}
 		if c.samples == stall.Samples {
 			w.keys.hung = true
+			if w.d.c.Batch == nil && w.job.key != nil { // its next message need not wait as long again to count as stuck
+				w.job.key.markWaiting()
+			}
 			d.logSlow(*c)
 		}
 		c.samples++

@@ -37,6 +37,8 @@ var knownSeeds = []knownSeed{
 	{seed: 5300662, run: simulate},
 	// A restart stores the messages of a source without acks, and newer ones overtake them.
 	{seed: 329895, run: simulate},
+	// Under a tiny memory budget, the next message of a hung handler's key arrives late, and takes the budget again.
+	{seed: 614362639, run: simulate},
 
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
