@@ -106,6 +106,45 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	}
 }
 
+func TestSlowRetriesLeaveHalfOfTheTimeToNewMessagesWhereTheSourceDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const retries, arrivals, newTime, retryTime = 100, 1000, time.Millisecond, 200 * time.Millisecond
+		broker := memtest.Broker(t)
+		s, in := newBoundedService(broker, rig.NewLetterStore(t, 0), true)
+		var fresh, retried atomic.Int32
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			switch {
+			case m.Attempt() > 1:
+				retried.Add(1)
+				time.Sleep(retryTime)
+			case string(m.Value) == "old":
+				return rig.ErrBroken
+			default:
+				fresh.Add(1)
+				time.Sleep(newTime)
+			}
+			return nil
+		}, host.LocalRetries(), rig.Every(time.Minute))
+		s.Launch(t)
+
+		for range retries {
+			broker.Publish("orders", memory.Text("old"))
+		}
+		time.Sleep(time.Minute + retryTime)
+		for range arrivals {
+			broker.Publish("orders", memory.Text("new"))
+		}
+		time.Sleep(2*arrivals*newTime + 2*retryTime)
+		if fresh.Load() != arrivals || retried.Load() < 5 {
+			t.Errorf("%d new messages and %d retries have run, want %d and at least 5", fresh.Load(), retried.Load(), arrivals)
+		}
+		time.Sleep(retries * retryTime)
+		if retried.Load() != retries {
+			t.Errorf("%d retries have run in the end, want %d", retried.Load(), retries)
+		}
+	})
+}
+
 func TestHungKeyLetsOtherRetriesRunWhereTheSourceDropsItsOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broker := memtest.Broker(t)

@@ -108,6 +108,9 @@ type queue struct {
 	// newFirst means that the source drops messages when it is full. New arrivals then usually go first, because
 	// stored retries and replays are safe in the journal. Replays are then queued with the due retries.
 	newFirst bool
+	// newUntil extends the turn of new arrivals after a slow retry, such as one that crashes its worker's process.
+	// Counting messages alone would give such retries nearly all the time.
+	newUntil time.Time
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
 	// yields, if set, reports whether a due retry lets all new arrivals go first.
@@ -218,7 +221,7 @@ func (q *queue) dueIsNext() bool {
 		return false
 	}
 	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
-		return q.newTurns >= newPerStored
+		return q.newTurns >= newPerStored && !time.Now().Before(q.newUntil)
 	}
 	return q.newTurns > 0
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
@@ -31,6 +32,8 @@ type worker struct {
 	call  userCall
 	watch stopwatch
 	leave func() // ends the isolation of a message that may crash the host
+
+	retryBegan time.Time // when the current job was taken, if it is from the journal and queue.newFirst is set
 
 	running runningCall // the current handler call; guarded by the lock
 
@@ -122,9 +125,13 @@ func (w *worker) next() (ok bool) {
 	d.mu.Lock()
 	d.queue.release(&w.keys)
 	w.endCall()
+	w.endRetry()
 	w.running = runningCall{}
 	for !d.closed() {
 		if w.job, ok = d.take(w.s, &w.keys); ok {
+			if d.queue.newFirst && w.job.item.Origin != stream.FromPlugin {
+				w.retryBegan = time.Now()
+			}
 			w.renewContext()
 			if !w.job.diverted {
 				w.s.Run(w.cancel)
@@ -138,6 +145,18 @@ func (w *worker) next() (ok bool) {
 	}
 	d.mu.Unlock()
 	return ok
+}
+
+// endRetry gives new arrivals as much of the workers' time as the worker's last job from the journal has used.
+func (w *worker) endRetry() {
+	if w.retryBegan.IsZero() {
+		return
+	}
+	q, now := &w.d.queue, time.Now()
+	if until := now.Add(now.Sub(w.retryBegan) / time.Duration(w.d.c.Workers)); until.After(q.newUntil) {
+		q.newUntil = until
+	}
+	w.retryBegan = time.Time{}
 }
 
 // sleep releases the lock until there may be work.
