@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Declared holds the handler and host options that [ChooseRoute], [Check] and [Explain]
@@ -59,27 +61,6 @@ type ErrorClass struct {
 type Snooze struct {
 	Times int
 	Total time.Duration
-}
-
-// Finding is a configuration error or warning found at startup. The caller adds
-// the subscription that it concerns.
-type Finding struct {
-	Warning bool   `json:"warning"` // the service can still start
-	Option  string `json:"option"`  // the option at fault, such as "RetryTo"
-	Message string `json:"message"`
-	Fix     string `json:"fix"`
-}
-
-// String returns the finding as one line.
-func (f Finding) String() string {
-	s := f.Message
-	if f.Option != "" {
-		s = f.Option + ": " + s
-	}
-	if f.Fix != "" {
-		s += "; " + f.Fix
-	}
-	return s
 }
 
 // Check validates a policy against a source's capability sets. The arguments retry and
@@ -244,11 +225,11 @@ func (c *checker) checkBackoff(source *Capabilities) {
 	limit := "it cannot requeue messages"
 	switch {
 	case source.Requeue == RequeueDelayed && source.MaxDelay > 0:
-		limit = fmt.Sprintf("requeue delays must be below MaxDelay %s", shortDuration(source.MaxDelay))
+		limit = fmt.Sprintf("requeue delays must be below MaxDelay %s", term.ShortDuration(source.MaxDelay))
 	case source.Requeue != RequeueNone:
-		limit = fmt.Sprintf("messages must be settled within MaxHold %s", shortDuration(source.MaxHold))
+		limit = fmt.Sprintf("messages must be settled within MaxHold %s", term.ShortDuration(source.MaxHold))
 	}
-	c.addError("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", shortDuration(longest), limit),
+	c.addError("Backoff", fmt.Sprintf("the maximum delay %s is too long for this transport: %s", term.ShortDuration(longest), limit),
 		"lower the maximum delay of Backoff, or raise the transport's limit")
 }
 
@@ -258,7 +239,7 @@ func (c *checker) checkBackoff(source *Capabilities) {
 func (c *checker) checkMaxElapsed(source *Capabilities) {
 	if c.policy.Elapsed && c.policy.MaxAttempts == 0 && !c.policy.Backoff && source.Counts == CountNone {
 		c.addWarning("MaxElapsed", fmt.Sprintf("a message that always fails is retried without any delay for %s",
-			shortDuration(c.declared.MaxElapsed)), "also set Backoff or MaxAttempts")
+			term.ShortDuration(c.declared.MaxElapsed)), "also set Backoff or MaxAttempts")
 	}
 }
 

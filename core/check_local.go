@@ -5,6 +5,8 @@ package core
 import (
 	"fmt"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // checkAckTimeout checks that local retries without a journal fit in an ack timeout that cannot be
@@ -14,13 +16,13 @@ func (c *checker) checkAckTimeout(source *Capabilities) {
 		return
 	}
 	const fix = "add a journal, so that retries wait there, or raise the transport's ack timeout"
-	timeout, longest := shortDuration(source.MaxHold), c.declared.LongestBackoff
+	timeout, longest := term.ShortDuration(source.MaxHold), c.declared.LongestBackoff
 	attemptsFit := c.policy.MaxAttempts > 0 && longest <= (source.MaxHold-1)/time.Duration(max(c.policy.MaxAttempts-1, 1))
 	elapsedFits := c.policy.Elapsed && c.declared.MaxElapsed < source.MaxHold-longest
 	switch {
 	case longest >= source.MaxHold:
 		c.addError("Backoff", fmt.Sprintf("the maximum delay %s reaches the ack timeout of %s, and a local retry without a journal waits unacked",
-			shortDuration(longest), timeout), "lower the maximum delay of Backoff, "+fix)
+			term.ShortDuration(longest), timeout), "lower the maximum delay of Backoff, "+fix)
 	case !attemptsFit && !elapsedFits:
 		c.addWarning("LocalRetries", fmt.Sprintf("a message stays unacked through its retries, which can outlast the ack timeout of %s; "+
 			"the transport then redelivers it, out of order and without its local attempt count", timeout), fix)
@@ -39,7 +41,7 @@ func (c *checker) checkOrder(source *Capabilities) {
 		}
 	case source.Unsettled == UnsettledOnTimeout && !source.Rewinds:
 		c.addWarning("KeepOrder", fmt.Sprintf("order is kept only within one run of one instance, unless the plugin restores it after a restart: "+
-			"later messages can overtake unacked ones, which wait for the ack timeout of %s", shortDuration(source.MaxHold)),
+			"later messages can overtake unacked ones, which wait for the ack timeout of %s", term.ShortDuration(source.MaxHold)),
 			"run one instance on a transport that redelivers unacked messages first after a restart, or make the handler detect older messages")
 	case source.Order == OrderNone && source.Unsettled == UnsettledOnDisconnect:
 		c.addWarning("KeepOrder", "order is kept only within one run of one instance: this source spreads a key over replicas, and can redeliver out of order",

@@ -9,21 +9,6 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// Number returns the attempt number, starting at 1, or 0 if it is unknown. If the
-// source counts deliveries, Number returns that count. Otherwise the number is known
-// only if retries are published as copies, which the argument copies reports. It is
-// then a.Copies plus one, saturating on overflow.
-func (a Attempt) Number(source Capabilities, copies bool) uint64 {
-	switch {
-	case source.Counts == CountNative:
-		return uint64(a.Native)
-	case !copies:
-		return 0
-	default:
-		return saturatingIncrement(a.Copies)
-	}
-}
-
 // saturatingIncrement returns n + 1, or n if that would overflow.
 func saturatingIncrement(n uint64) uint64 {
 	if n+1 == 0 {

@@ -90,18 +90,3 @@ func (Result) names() (string, []string) {
 		"cut",
 	}
 }
-
-// String returns the name of v.
-func (v Party) String() string { return enumName(v) }
-
-// MarshalText returns the name of v.
-func (v Party) MarshalText() ([]byte, error) { return marshalEnum(v) }
-
-// UnmarshalText parses a name returned by String.
-func (v *Party) UnmarshalText(text []byte) error { return unmarshalEnum(v, text) }
-
-func (Party) names() (string, []string) {
-	return "party", []string{
-		"nobody", "host", "source-plugin", "source-broker", "target-plugin", "target-broker",
-	}
-}

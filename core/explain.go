@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Explain describes how each handler outcome is settled under p, for each of a source's
@@ -36,7 +37,7 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 		route, guarantees := e.route(profiles), e.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
 			Source:      profiles[i].String(),
-			Delivery:    profiles[i].describeDeliveryGuarantee(),
+			Delivery:    describeDeliveryGuarantee(&profiles[i]),
 			Counts:      e.describeAttemptCounter(),
 			Rows:        e.rows(),
 			Name:        profileName(profiles, i),
@@ -94,7 +95,7 @@ func (e *explainer) rows() []Row {
 		if len(outcomeRows) == 1 {
 			outcomeRows[0].Attempt = "any"
 		}
-		if n := len(rows); n > 0 && len(outcomeRows) == 1 && isRetryAfter(&rows[n-1]) && isRetryAfter(&outcomeRows[0]) && rows[n-1].sameAs(&outcomeRows[0]) {
+		if n := len(rows); n > 0 && len(outcomeRows) == 1 && isRetryAfter(&rows[n-1]) && isRetryAfter(&outcomeRows[0]) && sameRow(&rows[n-1], &outcomeRows[0]) {
 			// Merge adjacent delay ranges that have the same plan.
 			rows[n-1].Outcome = joinDelays(rows[n-1].Outcome, outcomeRows[0].Outcome)
 			continue
@@ -114,7 +115,7 @@ func isRetryAfter(r *Row) bool { return strings.HasPrefix(r.Outcome, "retry-afte
 // row's label instead.
 func mergeRow(rows []Row, r Row, name func(*Row) *string) []Row {
 	for i := range rows {
-		if rows[i].sameAs(&r) {
+		if sameRow(&rows[i], &r) {
 			*name(&rows[i]) += ", " + *name(&r)
 			return rows
 		}
@@ -122,8 +123,8 @@ func mergeRow(rows []Row, r Row, name func(*Row) *string) []Row {
 	return append(rows, r)
 }
 
-// sameAs reports whether two rows are equal apart from their labels.
-func (r *Row) sameAs(o *Row) bool {
+// sameRow reports whether two rows are equal apart from their labels.
+func sameRow(r, o *Row) bool {
 	return r.Plan == o.Plan && r.Copy == o.Copy && r.Order == o.Order && r.Ends == o.Ends &&
 		slices.Equal(r.Notes, o.Notes) && slices.Equal(r.Steps, o.Steps) && slices.Equal(r.Failures, o.Failures)
 }
@@ -193,9 +194,9 @@ func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan,
 			case result.delayLabel != "" && d == result.outcome.After:
 				return result.delayLabel
 			case class.minDelay > 0 && d == class.minDelay:
-				return "up to " + shortDuration(d)
+				return "up to " + term.ShortDuration(d)
 			default:
-				return shortDuration(d)
+				return term.ShortDuration(d)
 			}
 		},
 	}

@@ -2,73 +2,10 @@
 
 package core
 
-import (
-	"slices"
-	"strings"
-)
-
 // Done is an executed step and its result.
 type Done struct {
 	Step   Step
 	Result Result
-}
-
-// Party identifies a process that can crash. A crashed process is assumed to restart,
-// unless it is a plugin whose Route.Restarts is false.
-type Party uint8
-
-// The parties.
-const (
-	PartyNobody       Party = iota // no crash
-	PartyHost                      // the host process and all its plugins
-	PartySourcePlugin              // the plugin that the delivery came from
-	PartySourceBroker              // the broker, peer or file system that the source plugin uses
-	PartyTargetPlugin              // the plugin that the copy goes to
-	PartyTargetBroker              // the broker, peer or file system that the target plugin uses
-)
-
-// Ending is a set of possible final states of a message.
-type Ending uint8
-
-// The endings.
-const (
-	EndingDone    Ending = 1 << iota // the outcome took effect
-	EndingKept                       // the message still exists and will be processed
-	EndingLost                       // the message is lost
-	EndingDoubled                    // the message is duplicated
-)
-
-// endingNames returns the names of the endings in bit order.
-func endingNames() []string { return []string{"done", "kept", "lost", "doubled"} }
-
-// String returns the endings of the set, joined by " or ".
-func (e Ending) String() string {
-	var words []string
-	for i, w := range endingNames() {
-		if e&(1<<i) != 0 {
-			words = append(words, w)
-		}
-	}
-	return strings.Join(words, " or ")
-}
-
-// MarshalText implements [encoding.TextMarshaler].
-func (e Ending) MarshalText() ([]byte, error) { return []byte(e.String()), nil }
-
-// UnmarshalText parses the output of String.
-func (e *Ending) UnmarshalText(text []byte) error {
-	*e = 0
-	if len(text) == 0 {
-		return nil
-	}
-	for w := range strings.SplitSeq(string(text), " or ") {
-		i := slices.Index(endingNames(), w)
-		if i < 0 {
-			return &WordError{Kind: "ending", Text: w, Words: endingNames()}
-		}
-		*e |= 1 << i
-	}
-	return nil
 }
 
 // Fate returns what can happen to a message if a process crashes partway through path.

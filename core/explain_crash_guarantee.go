@@ -2,39 +2,6 @@
 
 package core
 
-// Stage is a phase in the life of a message. Crash guarantees are given per stage.
-type Stage string
-
-// The stages.
-const (
-	// StageInFlight is a message that the source has sent and that is not yet settled,
-	// stored or republished. It includes prefetched and snoozed messages.
-	StageInFlight Stage = "in-flight"
-	// StageRetryWaiting is a retry that is waiting for its delay to pass.
-	StageRetryWaiting Stage = "retry-waiting"
-	// StageRetrySent is a retry that is due and on its way back to a handler.
-	StageRetrySent Stage = "retry-sent"
-	// StageDeadLetter is a dead letter that has been stored or published.
-	StageDeadLetter Stage = "dead-letter"
-	// StageOutput is a message that a handler produces: a forward, a reply, or a
-	// publish that is queued until the handler returns.
-	StageOutput Stage = "output"
-)
-
-// Guarantee says what the crash of one party can do to messages in one stage. A
-// message is safe from that crash if no stage that it passes through may lose it.
-//
-// A guarantee assumes that nothing else fails, that a crashed plugin or broker
-// returns before publishes time out, and that destinations have consumers. It
-// does not cover messages that the policy discards, or a log that is read again
-// from an earlier position.
-type Guarantee struct {
-	Crash        Party `json:"crash"`
-	Stage        Stage `json:"stage"`
-	MayLose      bool  `json:"may_lose"`
-	MayDuplicate bool  `json:"may_duplicate"`
-}
-
 // endingsByStage holds the possible endings of each stage, indexed by the party that
 // crashes.
 type endingsByStage map[Stage][PartyTargetBroker + 1]Ending

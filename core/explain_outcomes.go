@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // plainRetry returns a retry outcome for which the handler requested no delay. If a
@@ -15,7 +17,7 @@ func (e *explainer) plainRetry() namedOutcome {
 	retry := namedOutcome{outcome: Outcome{Kind: OutcomeRetry}}
 	if e.policy.Backoff {
 		retry.outcome = Outcome{Kind: OutcomeRetryAfter, After: e.declared.LongestBackoff}
-		retry.delayLabel = "up to " + shortDuration(e.declared.LongestBackoff)
+		retry.delayLabel = "up to " + term.ShortDuration(e.declared.LongestBackoff)
 	}
 	return retry
 }
@@ -89,9 +91,9 @@ func (e *explainer) delayOutcomes() []namedOutcome {
 	out := []namedOutcome{{name: "retry-after 0", outcome: Outcome{Kind: OutcomeRetryAfter}}}
 	low := time.Duration(0)
 	for _, limit := range limits {
-		name := "retry-after d < " + shortDuration(limit)
+		name := "retry-after d < " + term.ShortDuration(limit)
 		if low > 0 {
-			name = fmt.Sprintf("retry-after %s <= d < %s", shortDuration(low), shortDuration(limit))
+			name = fmt.Sprintf("retry-after %s <= d < %s", term.ShortDuration(low), term.ShortDuration(limit))
 		}
 		out = append(out, newOutcome(name, low+(limit-low+1)/2))
 		low = limit
@@ -99,7 +101,7 @@ func (e *explainer) delayOutcomes() []namedOutcome {
 	if low == 0 {
 		return append(out, newOutcome("retry-after d", sample))
 	}
-	return append(out, newOutcome("retry-after d >= "+shortDuration(low), low+sample))
+	return append(out, newOutcome("retry-after d >= "+term.ShortDuration(low), low+sample))
 }
 
 // joinDelays merges the labels of two adjacent delay ranges.

@@ -7,37 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
-
-// Overview describes a capability set's plans in English. The wording may change
-// between releases; programs should read Profile.Rows and Profile.Guarantees.
-type Overview struct {
-	Capabilities string        `json:"capabilities"` // the capabilities that decide how retries work
-	Retries      string        `json:"retries"`      // how messages are retried and why, and who counts attempts
-	Results      []OverviewRow `json:"results"`
-	Crash        string        `json:"crash"` // the guarantees for a crash of the host
-	// Journal says what the journal does, or what shutdown does without one. It is
-	// empty if the subscription would store nothing.
-	Journal string `json:"journal,omitempty"`
-	// Copies names the risks of republishing retries to a destination that other services can
-	// read, and the fix. It is empty if there are none.
-	Copies string `json:"copies,omitempty"`
-	// Outage says where the handler's publishes wait while their destination fails. It is empty if
-	// there are none.
-	Outage string `json:"outage,omitempty"`
-}
-
-// OverviewRow lists what happens after a handler result.
-type OverviewRow struct {
-	Result string   `json:"result"`
-	Steps  []string `json:"steps,omitempty"`
-}
 
 func (e *explainer) overview(route Choice, guarantees []Guarantee) Overview {
 	return Overview{
 		Capabilities: fmt.Sprintf("acks: %s, nacks: %s, counts redeliveries: %s, own address: %s",
 			yesNo(e.source.Ack != AckNone), yesNo(e.source.Requeue != RequeueNone), yesNo(e.source.Counts == CountNative),
-			cmp.Or(shorten(e.source.Address), "none")),
+			cmp.Or(term.ShortName(e.source.Address), "none")),
 		Retries: e.describeRetries(route),
 		Results: e.results(),
 		Crash:   e.describeHostCrash(guarantees),
@@ -133,7 +111,7 @@ func (e *explainer) describeHostCrash(guarantees []Guarantee) string {
 	switch waiting, ok := host[StageRetryWaiting]; {
 	case !ok:
 	case waiting.MayLose && longest.Notes&NoteWindow != 0 && e.retry.Caps.MaxDelay > 0:
-		text += " Retries waiting " + shortDuration(e.retry.Caps.MaxDelay) + " or more are LOST without a journal."
+		text += " Retries waiting " + term.ShortDuration(e.retry.Caps.MaxDelay) + " or more are LOST without a journal."
 	case waiting.MayLose && longest.Notes&NoteWindow != 0:
 		text += " Waiting retries are LOST without a journal."
 	case waiting.MayLose && longest.successPath().has(ActRedeliver):
@@ -158,7 +136,7 @@ func (e *explainer) describeHostCrash(guarantees []Guarantee) string {
 	}
 	if len(lost) > 0 {
 		slices.Sort(lost)
-		text += " " + capitalize(joinList(lost, "and")) + " already sent can be LOST."
+		text += " " + term.Capitalize(joinList(lost, "and")) + " already sent can be LOST."
 	}
 	return text
 }

@@ -7,10 +7,9 @@ import (
 	"math"
 	"slices"
 	"strings"
-)
 
-// ackStep is the overview's text for ActAck.
-const ackStep = "ack"
+	"github.com/longshore-go/longshore/internal/text/term"
+)
 
 // resultGroup is a set of handler results that lead to the same steps.
 type resultGroup struct {
@@ -80,7 +79,7 @@ func resultName(outcome string) string {
 	if message, ok := strings.CutPrefix(outcome, "error Is("); ok {
 		outcome = strings.TrimSuffix(message, ")")
 	}
-	return shorten(outcome)
+	return term.ShortName(outcome)
 }
 
 // rowsByAttempt returns two rows for an outcome: the steps for early attempts and those
@@ -92,7 +91,7 @@ func (e *explainer) rowsByAttempt(result namedOutcome) []OverviewRow {
 		return []OverviewRow{{Steps: first}}
 	}
 	early, late := "first time", "later"
-	limit, elapsed := e.policy.MaxAttempts, shortDuration(e.declared.MaxElapsed)
+	limit, elapsed := e.policy.MaxAttempts, term.ShortDuration(e.declared.MaxElapsed)
 	switch {
 	case limit > 0:
 		early, late = "attempt 1", fmt.Sprintf("attempt %d", limit)
@@ -149,7 +148,7 @@ func (e *explainer) describeAction(s Step, c *Case, delay string) []string {
 	}
 	switch s.Do {
 	case ActAck:
-		return []string{ackStep}
+		return []string{VerdictAck.String()}
 	case ActReject:
 		if e.source.Reject == RejectDeadLetters {
 			return []string{"reject to the broker's dead-letter queue"}
@@ -201,7 +200,7 @@ func (e *explainer) redeliveryEvent() string {
 	case UnsettledOnResume:
 		return "the session resumes"
 	case UnsettledOnTimeout:
-		return "the " + shortDuration(e.source.MaxHold) + " ack timeout"
+		return "the " + term.ShortDuration(e.source.MaxHold) + " ack timeout"
 	default:
 		return "the connection closes"
 	}
@@ -213,8 +212,8 @@ func destinationLabel(r *Route, unnamed string) string {
 	case r.To.Name == "":
 		return unnamed
 	case r.Own || r.To.Endpoint == "":
-		return shorten(r.To.Name)
+		return term.ShortName(r.To.Name)
 	default:
-		return shorten(r.To.Name) + " on " + shorten(r.To.Endpoint)
+		return term.ShortName(r.To.Name) + " on " + term.ShortName(r.To.Endpoint)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Path is a sequence of executed steps and their results.
@@ -134,20 +136,8 @@ func (n *Names) formatDelay(s *Step) string {
 	case n.Delay != nil:
 		return n.Delay(s.Delay)
 	default:
-		return shortDuration(s.Delay)
+		return term.ShortDuration(s.Delay)
 	}
-}
-
-// shortDuration formats d without trailing zero units: 10m instead of 10m0s.
-func shortDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }
 
 func resultSuffix(r Result) string {

@@ -5,66 +5,12 @@ package core
 import (
 	"fmt"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-// String describes the capabilities in English.
-func (c Capabilities) String() string {
-	if c.Ack == AckNone {
-		words := []string{"no acks"}
-		return strings.Join(append(words, c.phrasesUnrelatedToAcks()...), ", ")
-	}
-	words := []string{c.Ack.String() + " acks"}
-	switch c.Requeue {
-	case RequeueNone:
-		words = append(words, "cannot requeue")
-	case RequeueDelayed:
-		w := "can delay a requeue"
-		if c.MaxDelay > 0 {
-			w += " by less than " + shortDuration(c.MaxDelay)
-		}
-		words = append(words, w)
-	case RequeueNow:
-		words = append(words, "requeues immediately")
-	default:
-	}
-	switch {
-	case c.Rewinds && c.Unsettled == UnsettledOnTimeout:
-		words = append(words, "a requeue or ack timeout rewinds the partition")
-	case c.Rewinds:
-		words = append(words, "a requeue rewinds the partition")
-	}
-	switch c.Reject {
-	case RejectDrops:
-		words = append(words, "a reject discards the message")
-	case RejectDeadLetters:
-		words = append(words, "a reject dead-letters the message")
-	default:
-	}
-	if c.Counts == CountNative {
-		w := "counts deliveries"
-		if c.Recounts {
-			w += " in memory only"
-		}
-		if c.Overcounts {
-			w += " including prefetched ones"
-		}
-		if c.MaxDeliveries > 0 {
-			w += fmt.Sprintf(", discards a message after %d", c.MaxDeliveries)
-		}
-		words = append(words, w)
-	}
-	if c.MaxHold > 0 {
-		w := "ack timeout " + shortDuration(c.MaxHold)
-		if c.Extend {
-			w += ", extendable"
-		}
-		words = append(words, w)
-	}
-	return strings.Join(append(words, c.phrasesUnrelatedToAcks()...), ", ")
-}
-
 // describeDeliveryGuarantee describes what a crash does to in-flight messages.
-func (c Capabilities) describeDeliveryGuarantee() string {
+func describeDeliveryGuarantee(c *Capabilities) string {
 	switch {
 	case c.Unsettled == UnsettledLost:
 		return "a crash loses in-flight messages"
@@ -75,52 +21,20 @@ func (c Capabilities) describeDeliveryGuarantee() string {
 	}
 }
 
-// phrasesUnrelatedToAcks returns the phrases of [Capabilities.String] that apply
-// whether or not the source has acks.
-func (c Capabilities) phrasesUnrelatedToAcks() []string {
-	var words []string
-	if c.Unsettled == UnsettledLost {
-		words = append(words, "unsettled deliveries are lost")
-	} else {
-		w := "unsettled deliveries are redelivered " + strings.ReplaceAll(c.Unsettled.String(), "-", " ")
-		if !c.Durable {
-			w += " unless the source itself restarts"
-		}
-		words = append(words, w)
-	}
-	switch c.Order {
-	case OrderPerScope:
-		words = append(words, "ordered per partition or session")
-	case OrderTotal:
-		words = append(words, "totally ordered")
-	default:
-	}
-	if c.OrdersKeys {
-		words = append(words, "ordered per key")
-	}
-	if c.Address != "" {
-		words = append(words, "own address "+c.Address)
-	}
-	if c.FansOut {
-		words = append(words, "a copy would reach other consumer groups")
-	}
-	return words
-}
-
 func describePolicy(p *Policy, retry, dead *Route, d *Declared) string {
 	var words []string
 	if p.MaxAttempts > 0 {
 		words = append(words, fmt.Sprintf("at most %d attempts", p.MaxAttempts))
 	}
 	if p.Elapsed {
-		w := "within " + shortDuration(d.MaxElapsed) + " of the first failure"
+		w := "within " + term.ShortDuration(d.MaxElapsed) + " of the first failure"
 		if p.MaxAttempts == 0 {
 			w = "attempts " + w
 		}
 		words = append(words, w)
 	}
 	if p.Backoff {
-		words = append(words, "backoff up to "+shortDuration(d.LongestBackoff))
+		words = append(words, "backoff up to "+term.ShortDuration(d.LongestBackoff))
 	}
 	if p.Local {
 		words = append(words, "local retries")

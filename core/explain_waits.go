@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // ackTimeout returns the source's ack timeout if the host cannot extend it, and otherwise 0.
@@ -37,11 +38,11 @@ func (e *explainer) describeOutage() string {
 	case f.Action == fate.WaitInJournal && f.Urgent:
 		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
 	case f.Action == fate.WaitInJournal:
-		return "If a fixed destination fails for " + shortDuration(f.Patience) + ", publishes wait in the journal and use no attempt."
+		return "If a fixed destination fails for " + term.ShortDuration(f.Patience) + ", publishes wait in the journal and use no attempt."
 	case !f.Action.Waits():
 		return "A failing destination uses attempts, and a lost connection makes the source drop new messages; add a journal."
 	case e.ackTimeout() > 0:
-		return "If a fixed destination fails, messages wait unacked and are redelivered every " + shortDuration(e.ackTimeout()) + "; add a journal."
+		return "If a fixed destination fails, messages wait unacked and are redelivered every " + term.ShortDuration(e.ackTimeout()) + "; add a journal."
 	}
 	return "If a fixed destination fails, intake waits and no attempt is used."
 }
@@ -54,9 +55,9 @@ func (e *explainer) snoozeRows() []Row {
 	}
 	const d = time.Second
 	name := "snooze d"
-	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, shortDuration(e.declared.Snooze.Total))
+	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, term.ShortDuration(e.declared.Snooze.Total))
 	if e.waitFor(fate.Case{Blame: fate.BlameNobody, Delay: e.source.MaxHold}).Action != fate.Snooze {
-		name += " < " + shortDuration(e.source.MaxHold)
+		name += " < " + term.ShortDuration(e.source.MaxHold)
 		limits += ", or if the ack timeout would expire first"
 	}
 	names := Names{Delay: func(time.Duration) string { return "d" }}

@@ -37,12 +37,6 @@ type Outcome struct {
 	After time.Duration // delay for OutcomeRetryAfter; 0 = immediately, with no minimum delay
 }
 
-// Attempt counts a message's deliveries.
-type Attempt struct {
-	Native uint32 // the source's own count, first delivery = 1; 0 = unknown
-	Copies uint64 // copies published so far, from the count header
-}
-
 // Void says whether a delivery became invalid while in flight, for example through
 // a lost connection.
 type Void uint8
@@ -66,25 +60,3 @@ const (
 	VerdictRelease                 // free its flow-control credit without notifying the broker
 	VerdictExtend                  // extend the ack timeout
 )
-
-// Policy is the part of a handler's retry options that [Decide] reads. The caller
-// resolves destinations, backoff and jitter first, so a retry with a Backoff
-// reaches Decide as [OutcomeRetryAfter].
-type Policy struct {
-	MaxAttempts uint32 // attempt limit, including the first delivery; 0 = unlimited
-	DeadLetter  bool   // DeadLetterTo is set
-	RetryTo     bool   // RetryTo or RetryToFunc is set
-	Backoff     bool   // Backoff is set
-	Elapsed     bool   // MaxElapsed, the time limit for retries, is set
-	Local       bool   // every retry is a local retry, even if the source can requeue
-	// Lossless keeps plans from discarding a failed message. One that cannot be retried is dead-lettered,
-	// and one that cannot be dead-lettered stops the host. No message is acked before its copy is safe.
-	Lossless bool
-}
-
-// Empty reports whether the policy has no limit, backoff or dead-letter
-// destination, and does not ask for local retries.
-func (p Policy) Empty() bool { return !p.hasLimit() && !p.DeadLetter && !p.Backoff && !p.Local }
-
-// hasLimit reports whether attempts are limited in number or time.
-func (p *Policy) hasLimit() bool { return p.rules().Limited() }

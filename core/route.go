@@ -7,18 +7,6 @@ import (
 	"time"
 )
 
-// RetryKind is the route that a failed message takes back to its handler.
-type RetryKind string
-
-// The retry routes. Their values are part of the JSON output.
-const (
-	RetryNack    RetryKind = "nack"        // the transport redelivers the message on request
-	RetryCopy    RetryKind = "copy"        // the host republishes the message, and acks the original
-	RetryLocal   RetryKind = "local"       // the host keeps the message, in the journal or else in memory
-	RetryTimeout RetryKind = "ack-timeout" // the message stays unacked until the transport redelivers it
-	RetryNone    RetryKind = "none"        // the message is not retried
-)
-
 // Choice is the result of [ChooseRoute].
 type Choice struct {
 	Kind   RetryKind // the route of an ordinary handler error

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func noticeOf(from, to *Source) Notice {
@@ -23,7 +24,7 @@ func noticeOf(from, to *Source) Notice {
 
 func describeChange(from, to *Source) Notice {
 	n := noticeOf(from, to)
-	n.Headline = fmt.Sprintf("%s has changed %s outside a move", capitalize(nameOf(from.at())), difference(from, to))
+	n.Headline = fmt.Sprintf("%s has changed %s outside a move", term.Capitalize(nameOf(from.at())), difference(from, to))
 	var harmless string
 	if from.sameGroup(&to.Source) {
 		harmless = "An upgrade or restore that kept all messages is harmless: run longshore queue forget after one."
@@ -138,8 +139,6 @@ func nameOf(at core.Destination) string {
 	}
 	return fmt.Sprintf("subscription %q", at.Name)
 }
-
-func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
 // sentences joins the parts that are not empty.
 func sentences(parts ...string) string {

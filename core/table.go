@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Table describes how one subscription settles messages. [Table.Summary] prints an
@@ -71,6 +73,63 @@ type RowStep struct {
 type RowFailure struct {
 	If   string `json:"if"`
 	Then string `json:"then"`
+}
+
+// Overview describes a capability set's plans in English. The wording may change
+// between releases; programs should read Profile.Rows and Profile.Guarantees.
+type Overview struct {
+	Capabilities string        `json:"capabilities"` // the capabilities that decide how retries work
+	Retries      string        `json:"retries"`      // how messages are retried and why, and who counts attempts
+	Results      []OverviewRow `json:"results"`
+	Crash        string        `json:"crash"` // the guarantees for a crash of the host
+	// Journal says what the journal does, or what shutdown does without one. It is
+	// empty if the subscription would store nothing.
+	Journal string `json:"journal,omitempty"`
+	// Copies names the risks of republishing retries to a destination that other services can
+	// read, and the fix. It is empty if there are none.
+	Copies string `json:"copies,omitempty"`
+	// Outage says where the handler's publishes wait while their destination fails. It is empty if
+	// there are none.
+	Outage string `json:"outage,omitempty"`
+}
+
+// OverviewRow lists what happens after a handler result.
+type OverviewRow struct {
+	Result string   `json:"result"`
+	Steps  []string `json:"steps,omitempty"`
+}
+
+// RetryKind is the route that a failed message takes back to its handler.
+type RetryKind string
+
+// The retry routes. Their values are part of the JSON output.
+const (
+	RetryNack    RetryKind = "nack"        // the transport redelivers the message on request
+	RetryCopy    RetryKind = "copy"        // the host republishes the message, and acks the original
+	RetryLocal   RetryKind = "local"       // the host keeps the message, in the journal or else in memory
+	RetryTimeout RetryKind = "ack-timeout" // the message stays unacked until the transport redelivers it
+	RetryNone    RetryKind = "none"        // the message is not retried
+)
+
+// Finding is a configuration error or warning found at startup. The caller adds
+// the subscription that it concerns.
+type Finding struct {
+	Warning bool   `json:"warning"` // the service can still start
+	Option  string `json:"option"`  // the option at fault, such as "RetryTo"
+	Message string `json:"message"`
+	Fix     string `json:"fix"`
+}
+
+// String returns the finding as one line.
+func (f Finding) String() string {
+	s := f.Message
+	if f.Option != "" {
+		s = f.Option + ": " + s
+	}
+	if f.Fix != "" {
+		s += "; " + f.Fix
+	}
+	return s
 }
 
 // legend explains the variables in plan notation.
@@ -193,13 +252,13 @@ func (t Table) Brief() string { return t.formatText(true) }
 
 func (t *Table) formatText(brief bool) string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s\n", escapeUnprintable(t.title()))
+	fmt.Fprintf(&b, "%s\n", term.EscapeUnprintable(t.title()))
 	for _, f := range t.headerFields() {
-		fmt.Fprintf(&b, "  %s: %s\n", f[0], escapeUnprintable(f[1]))
+		fmt.Fprintf(&b, "  %s: %s\n", f[0], term.EscapeUnprintable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", escapeUnprintable(t.profileTitle(i)), escapeUnprintable(p.Source), p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n%s\n  source: %s\n  delivery: %s\n  counts: %s\n\n", term.EscapeUnprintable(t.profileTitle(i)), term.EscapeUnprintable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 && brief {
 				break
@@ -226,7 +285,7 @@ func (g *grid) writeText(b *bytes.Buffer) {
 	w := tabwriter.NewWriter(&cells, 0, 0, 2, ' ', 0)
 	write := func(line []string) {
 		for i := range line {
-			line[i] = escapeUnprintable(line[i])
+			line[i] = term.EscapeUnprintable(line[i])
 		}
 		// Writes to a bytes.Buffer cannot fail.
 		_, _ = fmt.Fprintf(w, "  %s\n", strings.Join(line, "\t"))
@@ -247,13 +306,13 @@ func (g *grid) writeText(b *bytes.Buffer) {
 // Markdown returns the table as Markdown.
 func (t Table) Markdown() string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "## %s\n\n", escapeUnprintable(t.title()))
+	fmt.Fprintf(&b, "## %s\n\n", term.EscapeUnprintable(t.title()))
 	for _, f := range t.headerFields() {
-		fmt.Fprintf(&b, "- %s: %s\n", f[0], escapeUnprintable(f[1]))
+		fmt.Fprintf(&b, "- %s: %s\n", f[0], term.EscapeUnprintable(f[1]))
 	}
 	for i := range t.Profiles {
 		p := &t.Profiles[i]
-		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", escapeUnprintable(capitalize(t.profileTitle(i))), escapeUnprintable(p.Source), p.Delivery, p.Counts)
+		fmt.Fprintf(&b, "\n### %s\n\n- source: %s\n- delivery: %s\n- counts: %s\n\n", term.EscapeUnprintable(term.Capitalize(t.profileTitle(i))), term.EscapeUnprintable(p.Source), p.Delivery, p.Counts)
 		for j, g := range p.grids() {
 			if j > 0 {
 				fmt.Fprintf(&b, "\n#### %s\n\n", g.title)
@@ -261,7 +320,7 @@ func (t Table) Markdown() string {
 			g.writeMarkdown(&b)
 		}
 	}
-	fmt.Fprintf(&b, "\n%s\n", capitalize(legend))
+	fmt.Fprintf(&b, "\n%s\n", term.Capitalize(legend))
 	return b.String()
 }
 
@@ -269,7 +328,7 @@ func (t Table) Markdown() string {
 func (g *grid) writeMarkdown(b *bytes.Buffer) {
 	if g.header == nil {
 		for _, l := range g.rows {
-			fmt.Fprintf(b, "- %s\n", escapeUnprintable(strings.Join(l, " ")))
+			fmt.Fprintf(b, "- %s\n", term.EscapeUnprintable(strings.Join(l, " ")))
 		}
 		return
 	}
@@ -278,7 +337,7 @@ func (g *grid) writeMarkdown(b *bytes.Buffer) {
 		for _, c := range line {
 			b.WriteString("| ")
 			if c != "" {
-				b.WriteString(escapeUnprintable(escape.Replace(c)))
+				b.WriteString(term.EscapeUnprintable(escape.Replace(c)))
 				b.WriteByte(' ')
 			}
 		}
@@ -290,5 +349,3 @@ func (g *grid) writeMarkdown(b *bytes.Buffer) {
 		write(l)
 	}
 }
-
-func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // The size limits that make a summary fit on one terminal screen.
@@ -86,16 +88,16 @@ func (t Table) Summary() string {
 }
 
 func (t *Table) summaryTitle() string {
-	title := cmp.Or(shorten(t.Subscription), "subscription")
+	title := cmp.Or(term.ShortName(t.Subscription), "subscription")
 	if t.Endpoint != "" {
-		title += " on " + shorten(t.Endpoint)
+		title += " on " + term.ShortName(t.Endpoint)
 	}
 	var details []string
 	if t.Transport != "" {
-		details = append(details, shorten(t.Transport))
+		details = append(details, term.ShortName(t.Transport))
 	}
 	if len(t.Profiles) > 0 && t.Profiles[0].Name != "" {
-		details = append(details, shorten(t.Profiles[0].Name))
+		details = append(details, term.ShortName(t.Profiles[0].Name))
 	}
 	if len(details) > 0 {
 		title += " (" + strings.Join(details, ", ") + ")"
@@ -111,7 +113,7 @@ func resultEntries(rows []OverviewRow) []summaryEntry {
 	const heading = "Handler result"
 	width := len(heading)
 	for _, r := range rows {
-		width = min(max(width, displayWidth(escapeUnprintable(r.Result))), resultColumns)
+		width = min(max(width, displayWidth(term.EscapeUnprintable(r.Result))), resultColumns)
 	}
 	entries := []summaryEntry{{priorityAlways, twoColumns(heading, width, "What happens")}}
 	for i, r := range rows {
@@ -131,7 +133,7 @@ func (r OverviewRow) formatSteps() string {
 // describeDifferences describes how o differs from base, which the summary has already
 // shown.
 func (o *Overview) describeDifferences(base *Overview) string {
-	acks := slices.ContainsFunc(o.Results, func(r OverviewRow) bool { return slices.Contains(r.Steps, ackStep) })
+	acks := slices.ContainsFunc(o.Results, func(r OverviewRow) bool { return slices.Contains(r.Steps, VerdictAck.String()) })
 	text := "As above."
 	if !acks {
 		text = "As above, without acks."
@@ -141,7 +143,7 @@ func (o *Overview) describeDifferences(base *Overview) string {
 	}
 	for _, r := range o.Results {
 		shown := slices.ContainsFunc(base.Results, func(b OverviewRow) bool {
-			steps := slices.DeleteFunc(slices.Clone(b.Steps), func(s string) bool { return !acks && s == ackStep })
+			steps := slices.DeleteFunc(slices.Clone(b.Steps), func(s string) bool { return !acks && s == VerdictAck.String() })
 			return b.Result == r.Result && slices.Equal(steps, r.Steps)
 		})
 		if !shown {

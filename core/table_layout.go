@@ -3,34 +3,10 @@
 package core
 
 import (
-	"strconv"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/text/term"
 )
-
-// escapeUnprintable escapes control characters, so that a name cannot inject terminal escape
-// sequences.
-func escapeUnprintable(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if strconv.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
-
-// shorten escapes a name and cuts out the middle of a long one. It keeps both ends,
-// because that is where topic names tend to differ.
-func shorten(name string) string {
-	const keep, ellipsis = 24, "..."
-	r := []rune(escapeUnprintable(name))
-	if len(r) <= 2*keep+len(ellipsis) {
-		return string(r)
-	}
-	return string(r[:keep]) + ellipsis + string(r[len(r)-keep:])
-}
 
 // displayWidth returns an upper bound on the terminal width of s. It cannot be exact,
 // because this package uses only the standard library, which has no width tables.
@@ -51,7 +27,7 @@ func displayWidth(s string) int {
 func wrap(s string, width int) []string {
 	var lines []string
 	line := ""
-	for word := range strings.FieldsSeq(escapeUnprintable(s)) {
+	for word := range strings.FieldsSeq(term.EscapeUnprintable(s)) {
 		if line != "" && displayWidth(line)+1+displayWidth(word) > width {
 			lines, line = append(lines, line), ""
 		}
