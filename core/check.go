@@ -25,7 +25,7 @@ type Declared struct {
 	Panic          Reaction      // how a panic is treated; zero = retry
 	Undecodable    Reaction      // how an undecodable message is treated; zero = drop
 	Errors         []ErrorClass  // handler errors that have their own reaction
-	Snooze         Snooze
+	Snooze         SnoozeLimits
 	Journal        bool
 	Workers        int // number of concurrent handler calls; 0 means 1
 	ByKey          bool
@@ -56,9 +56,9 @@ type ErrorClass struct {
 	Reaction
 }
 
-// Snooze limits how often and how long a handler may postpone one delivery. With
+// SnoozeLimits limits how often and how long a handler may postpone one delivery. With
 // the zero value, [Explain] omits snoozing.
-type Snooze struct {
+type SnoozeLimits struct {
 	Times int
 	Total time.Duration
 }

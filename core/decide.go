@@ -19,14 +19,14 @@ func saturatingIncrement(n uint64) uint64 {
 
 // Admit reports whether the handler may run. Call it before decoding; it ignores
 // c.Outcome. It returns false if the source's delivery count exceeds the attempt
-// limit. In that case, skip the handler and execute the plan from [Decide].
+// limit. In that case, skip the handler and execute the plan from [BuildPlan].
 func Admit(p *Policy, c *Case) bool {
 	return c.Source.Counts != CountNative || !p.rules().IsOver(uint64(c.Attempt.Native))
 }
 
-// Decide builds the plan for the case c under the policy p, and writes it to dst.
+// BuildPlan builds the plan for the case c under the policy p, and writes it to dst.
 // It is a pure function and does not allocate.
-func Decide(p *Policy, c *Case, dst *Plan) {
+func BuildPlan(p *Policy, c *Case, dst *Plan) {
 	*dst = Plan{}
 	if c.Void == VoidReturns {
 		return
@@ -88,7 +88,7 @@ func (p *Policy) rules() *fate.Rules {
 
 // fateOf decides whether a message whose handler asked for a retry is retried or given up.
 func fateOf(p *Policy, c *Case) fate.Fate {
-	failure := fate.Case{Attempt: c.Attempt.Number(c.Source, c.Retry.State != RouteNone)}
+	failure := fate.Failure{Attempt: c.Attempt.Number(c.Source, c.Retry.State != RouteNone)}
 	if c.Spent {
 		failure.Blame = fate.BlamePermanent
 	}

@@ -20,7 +20,7 @@ func (c *Case) route(t Target) *Route {
 func (r *Route) keepsJournalRow() bool { return r.Returns || r.Caps.Retains == RetainProcess }
 
 // copyStep returns a step that publishes, stores or parks the copy for target t.
-func (pl *planner) copyStep(do Action, t Target, delay time.Duration) Step {
+func (pl *planner) copyStep(do Act, t Target, delay time.Duration) Step {
 	s := Step{Do: do, To: t, Count: saturatingIncrement(pl.c.Attempt.Copies), Delay: delay}
 	if (t == TargetDead || pl.c.Retry.Local) && pl.c.Source.Counts == CountNative {
 		// A dead letter or local retry must record the attempts made, so take the

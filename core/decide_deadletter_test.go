@@ -16,7 +16,7 @@ func TestStoredDeadLettersAreSettledOnlyAfterTheWrite(t *testing.T) {
 		"STORE(dead,1,0s); RELEASE | STORE(dead,1,0s)=FAILED; ERROR(L-LOST); RELEASE": {},
 	} {
 		var plan core.Plan
-		core.Decide(&policy, &core.Case{Source: source, Dead: store, Journal: true, Outcome: core.Outcome{Kind: core.OutcomeRetry}}, &plan)
+		core.BuildPlan(&policy, &core.Case{Source: source, Dead: store, Journal: true, Outcome: core.Outcome{Kind: core.OutcomeRetry}}, &plan)
 		failed := plan.Path(func(s core.Step) core.Result {
 			if s.Do == core.ActStore {
 				return core.ResultFailed

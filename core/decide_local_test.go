@@ -45,7 +45,7 @@ func TestLocalRetryPlans(t *testing.T) {
 					c.Outcome = core.Outcome{Kind: core.OutcomeRetryAfter, After: tt.after}
 				}
 				var plan core.Plan
-				core.Decide(&tt.p, &c, &plan)
+				core.BuildPlan(&tt.p, &c, &plan)
 				path := plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil)
 				if got := path.Text(core.Names{Retry: "local"}); got != want {
 					t.Errorf("stored %t: got %s, want %s", route.Store, got, want)

@@ -33,7 +33,7 @@ type Route struct {
 	Returns bool
 }
 
-// Case is the input to [Decide] for one delivery.
+// Case is the input to [BuildPlan] for one delivery.
 type Case struct {
 	Source  Capabilities
 	Retry   Route // where retries go: a local route, RetryTo, or else the subscription's own address
@@ -48,33 +48,33 @@ type Case struct {
 	Full    bool // the host's memory for copies that wait for their delay is full
 }
 
-// Action is what a step does.
-type Action uint8
+// Act is what a step does.
+type Act uint8
 
 // The actions.
 const (
-	ActNone         Action = iota
-	ActNoRun               // the handler is not called
-	ActAck                 // send VerdictAck
-	ActRequeue             // send VerdictRequeue with Delay
-	ActReject              // send VerdictReject
-	ActRelease             // send VerdictRelease
-	ActHold                // wait unacked for Delay, at most 90% of an ack timeout that cannot be extended; the worker is free meanwhile
-	ActKeep                // stay unacked and keep retrying the publish; ack when it succeeds, or release at shutdown
-	ActPublish             // publish to the step's target now; the destination delays delivery by Delay
-	ActPublishLater        // wait for Delay, then publish to the step's target
-	ActStore               // write to the journal: a copy or local retry that is due after Delay, or a dead letter
-	ActForget              // delete the journal row
-	ActForgetLater         // delete the journal row once the copy has been received and settled; see [JournalHeader]
-	ActPark                // store a message in the journal after its publish failed
-	ActLog                 // log Code at Level
-	ActStop                // shut down the host with the failure
-	ActRedeliver           // keep unacked, and run the handler again after Delay
+	ActNone         Act = iota
+	ActNoRun            // the handler is not called
+	ActAck              // send VerdictAck
+	ActRequeue          // send VerdictRequeue with Delay
+	ActReject           // send VerdictReject
+	ActRelease          // send VerdictRelease
+	ActHold             // wait unacked for Delay, at most 90% of an ack timeout that cannot be extended; the worker is free meanwhile
+	ActKeep             // stay unacked and keep retrying the publish; ack when it succeeds, or release at shutdown
+	ActPublish          // publish to the step's target now; the destination delays delivery by Delay
+	ActPublishLater     // wait for Delay, then publish to the step's target
+	ActStore            // write to the journal: a copy or local retry that is due after Delay, or a dead letter
+	ActForget           // delete the journal row
+	ActForgetLater      // delete the journal row once the copy has been received and settled; see [JournalHeader]
+	ActPark             // store a message in the journal after its publish failed
+	ActLog              // log Code at Level
+	ActStop             // shut down the host with the failure
+	ActRedeliver        // keep unacked, and run the handler again after Delay
 )
 
 // isVerdict reports whether the action decides what happens to the delivery at its
 // source. At most one such step takes effect in a plan.
-func (a Action) isVerdict() bool {
+func (a Act) isVerdict() bool {
 	switch a {
 	case ActAck, ActReject, ActRequeue, ActRelease, ActKeep:
 		return true
@@ -95,7 +95,7 @@ const (
 
 // Step is one step of a plan.
 type Step struct {
-	Do    Action
+	Do    Act
 	To    Target
 	Level LogLevel
 	Code  LogCode

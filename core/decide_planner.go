@@ -118,7 +118,7 @@ func (pl *planner) logDelayIgnored() {
 }
 
 // ackAction returns ActAck, or ActRelease if the source has no acks.
-func (pl *planner) ackAction() Action {
+func (pl *planner) ackAction() Act {
 	if pl.ackMode == AckNone {
 		return ActRelease
 	}
@@ -126,7 +126,7 @@ func (pl *planner) ackAction() Action {
 }
 
 // dropAction returns the verdict that discards a message without dead-lettering it.
-func (pl *planner) dropAction() Action {
+func (pl *planner) dropAction() Act {
 	if pl.ackMode != AckNone && pl.c.Source.Reject == RejectDrops {
 		return ActReject
 	}
@@ -135,7 +135,7 @@ func (pl *planner) dropAction() Action {
 
 // rejectAction returns the verdict that removes a message permanently. The source may
 // move it to its own dead-letter queue.
-func (pl *planner) rejectAction() Action {
+func (pl *planner) rejectAction() Act {
 	if pl.ackMode != AckNone && pl.c.Source.Reject != RejectNone {
 		return ActReject
 	}
@@ -143,7 +143,7 @@ func (pl *planner) rejectAction() Action {
 }
 
 // settle adds a final verdict and the log step for its failure.
-func (pl *planner) settle(a Action) {
+func (pl *planner) settle(a Act) {
 	pl.addVerdict(a, pl.verdictFailureCode())
 	pl.endBranch()
 }
@@ -155,7 +155,7 @@ func (pl *planner) release() {
 
 // addVerdict adds a verdict step. If the verdict fails, the plan logs the given code. A
 // delivery that is permanently void gets no verdict step.
-func (pl *planner) addVerdict(a Action, code LogCode) {
+func (pl *planner) addVerdict(a Act, code LogCode) {
 	if pl.voidedPermanently {
 		return
 	}

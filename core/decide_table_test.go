@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// Each row of testdata/rows.tsv is tested against Decide or Check, unless it is excluded with a reason.
+// Each row of testdata/rows.tsv is tested against BuildPlan or Check, unless it is excluded with a reason.
 func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	counts := map[string]int{}
 	seen := map[string]bool{}
@@ -72,7 +72,7 @@ func testPlanRow(t *testing.T, r outcometable.Row) {
 				t.Errorf("Admit lets the handler run: %t, want %t", over, !over)
 			}
 			var plan core.Plan
-			core.Decide(&x.Policy, &x.Case, &plan)
+			core.BuildPlan(&x.Policy, &x.Case, &plan)
 			results := x.Results()
 			i := 0
 			path := plan.Path(func(core.Step) core.Result {

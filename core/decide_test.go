@@ -45,7 +45,7 @@ func TestDecideDoesNotAllocate(t *testing.T) {
 			steps := 0
 			if n := testing.AllocsPerRun(100, func() {
 				if core.Admit(&p, &c) {
-					core.Decide(&p, &c, &plan)
+					core.BuildPlan(&p, &c, &plan)
 					steps += executePlan(&plan)
 				}
 			}); n != 0 {
@@ -75,7 +75,7 @@ func BenchmarkDecide(b *testing.B) {
 			b.ReportAllocs()
 			var plan core.Plan
 			for b.Loop() {
-				core.Decide(&h.p, &h.c, &plan)
+				core.BuildPlan(&h.p, &h.c, &plan)
 			}
 		})
 	}
@@ -87,7 +87,7 @@ func BenchmarkDecideAndWalk(b *testing.B) {
 			b.ReportAllocs()
 			var plan core.Plan
 			for b.Loop() {
-				core.Decide(&h.p, &h.c, &plan)
+				core.BuildPlan(&h.p, &h.c, &plan)
 				executePlan(&plan)
 			}
 		})
@@ -154,7 +154,7 @@ func TestMinimumDelayFitsTheSourcesLimits(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := core.Case{Source: tt.s, Held: tt.held, Floor: time.Second, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 			var plan core.Plan
-			core.Decide(&tt.p, &c, &plan)
+			core.BuildPlan(&tt.p, &c, &plan)
 			if got := plan.String(); got != tt.want {
 				t.Errorf("plan is %s, want %s", got, tt.want)
 			}
@@ -173,7 +173,7 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	process := core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainProcess}}
 	retry := core.Outcome{Kind: core.OutcomeRetry}
 	later := func(d time.Duration) core.Outcome { return core.Outcome{Kind: core.OutcomeRetryAfter, After: d} }
-	fail := func(do core.Action, r core.Result) func(core.Step) core.Result {
+	fail := func(do core.Act, r core.Result) func(core.Step) core.Result {
 		return func(s core.Step) core.Result {
 			if s.Do == do {
 				return r
@@ -242,7 +242,7 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var plan core.Plan
-			core.Decide(&tt.p, &tt.c, &plan)
+			core.BuildPlan(&tt.p, &tt.c, &plan)
 			result := tt.result
 			if result == nil {
 				result = fail(core.ActNone, core.ResultDone)
@@ -259,7 +259,7 @@ func TestCursorRepeatsAPublishWhoseResultIsUnknown(t *testing.T) {
 	c := core.Case{Source: outcometable.Kinds()["M"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 	p := core.Policy{MaxAttempts: 3}
 	var plan core.Plan
-	core.Decide(&p, &c, &plan)
+	core.BuildPlan(&p, &c, &plan)
 	n := 0
 	path := plan.Path(func(s core.Step) core.Result {
 		if s.Do != core.ActPublish {
@@ -281,7 +281,7 @@ func TestCursorRepeatsAPublishWhoseResultIsUnknown(t *testing.T) {
 func TestCursorIsAValue(t *testing.T) {
 	h := commonDecisions[2]
 	var plan core.Plan
-	core.Decide(&h.p, &h.c, &plan)
+	core.BuildPlan(&h.p, &h.c, &plan)
 	c := plan.Start()
 	c.Next(core.ResultDone)
 	d := c

@@ -14,11 +14,11 @@
 //     the journal. A nack asks the broker to redeliver the message. A copy is the message
 //     published again, with its attempt count in a header. A local retry waits in the host's
 //     journal. [Check] refuses a policy that no route can carry out.
-//  3. After each handler call, [Decide] turns the [Outcome] into a [Plan], such as "publish a
+//  3. After each handler call, [BuildPlan] turns the [Outcome] into a [Plan], such as "publish a
 //     copy, then ack". The plan includes a fallback for each step that can fail. The host
 //     executes it with a [Cursor].
 //
-// [Explain] describes the same plans in words, [Fate] computes what a crash after each step can
+// [Explain] describes the same plans in words, [EndingOf] computes what a crash after each step can
 // lose or duplicate, and [Risks] lists the settings that can lose messages. The host chooses no
 // fallback outside a plan, so its behavior cannot drift from these descriptions.
 //

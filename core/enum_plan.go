@@ -16,15 +16,15 @@ func (RouteState) names() (string, []string) {
 }
 
 // String returns the name of v.
-func (v Action) String() string { return enumName(v) }
+func (v Act) String() string { return enumName(v) }
 
 // MarshalText returns the name of v.
-func (v Action) MarshalText() ([]byte, error) { return marshalEnum(v) }
+func (v Act) MarshalText() ([]byte, error) { return marshalEnum(v) }
 
 // UnmarshalText parses a name returned by String.
-func (v *Action) UnmarshalText(text []byte) error { return unmarshalEnum(v, text) }
+func (v *Act) UnmarshalText(text []byte) error { return unmarshalEnum(v, text) }
 
-func (Action) names() (string, []string) {
+func (Act) names() (string, []string) {
 	return "action", []string{
 		"none", "no-run", "ack", "requeue", "reject", "release", "hold", "keep", "publish",
 		"publish-later", "store", "forget", "forget-later", "park", "log", "stop", "redeliver",

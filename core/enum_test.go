@@ -29,7 +29,7 @@ func TestEnumNames(t *testing.T) {
 	testEnumNames(t, core.VerdictKind(0), int(core.VerdictExtend)+1)
 	testEnumNames(t, core.FaultCode(0), int(core.FaultInternal)+1)
 	testEnumNames(t, core.RouteState(0), int(core.RouteRefused)+1)
-	testEnumNames(t, core.Action(0), int(core.ActRedeliver)+1)
+	testEnumNames(t, core.Act(0), int(core.ActRedeliver)+1)
 	testEnumNames(t, core.Target(0), int(core.TargetDead)+1)
 	testEnumNames(t, core.LogLevel(0), int(core.LevelError)+1)
 	testEnumNames(t, core.LogCode(0), int(core.LogProblem)+1)

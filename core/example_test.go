@@ -36,7 +36,7 @@ func Example() {
 			Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: delay},
 		}
 		var plan core.Plan
-		core.Decide(&policy, &failure, &plan)
+		core.BuildPlan(&policy, &failure, &plan)
 		fmt.Printf("%s, because %s\n  %s\n", choice.Kind, choice.Reason, &plan)
 	}
 	// Output:
@@ -51,7 +51,7 @@ func Example() {
 // The source has acks but no delivery count, so a retry publishes a copy and acks the
 // original once the copy is confirmed. The plan also holds the fallback for a failed
 // publish.
-func ExampleDecide() {
+func ExampleBuildPlan() {
 	policy := core.Policy{MaxAttempts: 3}
 	c := core.Case{
 		Source:  core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Address: "orders", Unsettled: core.UnsettledOnDisconnect},
@@ -59,7 +59,7 @@ func ExampleDecide() {
 		Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError},
 	}
 	var plan core.Plan
-	core.Decide(&policy, &c, &plan)
+	core.BuildPlan(&policy, &c, &plan)
 	fmt.Println(plan.String())
 
 	path := plan.Path(func(s core.Step) core.Result {
@@ -69,7 +69,7 @@ func ExampleDecide() {
 		return core.ResultDone
 	}, nil)
 	fmt.Println(path)
-	fmt.Println("host dies at the end:", core.Fate(path, len(path), core.PartyHost, &c))
+	fmt.Println("host dies at the end:", core.EndingOf(path, len(path), core.PartyHost, &c))
 	// Output:
 	// WARN(L-ERR); PUBLISH(retry,1); ACK
 	// WARN(L-ERR); PUBLISH(retry,1)=TRANSIENT; WARN(L-COPY); HOLD(1s); REQUEUE

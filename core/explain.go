@@ -12,7 +12,7 @@ import (
 )
 
 // Explain describes how each handler outcome is settled under p, for each of a source's
-// capability sets. It calls [Decide] and [Fate], so it describes the plans that the
+// capability sets. It calls [BuildPlan] and [EndingOf], so it describes the plans that the
 // host executes. If the retry destination is computed per message, Explain assumes that
 // every such destination has the capabilities of the retry route.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
@@ -184,7 +184,7 @@ func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan,
 	}
 	c.Floor = class.minDelay
 	var plan Plan
-	Decide(e.policy, &c, &plan)
+	BuildPlan(e.policy, &c, &plan)
 	names := Names{
 		Retry: routeName(e.retry, "fn"),
 		Dead:  routeName(e.dead, "dead"),
@@ -213,7 +213,7 @@ func (e *explainer) row(result namedOutcome, class attemptClass) Row {
 		Plan:    path.Text(names),
 		Order:   e.describeOrder(path),
 		Notes:   plan.Notes.describe(),
-		Ends:    Fate(path, len(path), PartyNobody, &c),
+		Ends:    EndingOf(path, len(path), PartyNobody, &c),
 		Steps:   crashEffectsByStep(path, &c, names),
 	}
 	if e.declared.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
@@ -243,13 +243,13 @@ func crashEffectsByStep(path Path, c *Case, names Names) []RowStep {
 	rowStep := func(text string, done int) RowStep {
 		s := RowStep{
 			Step:         text,
-			Host:         Fate(path, done, PartyHost, c),
-			SourcePlugin: Fate(path, done, PartySourcePlugin, c),
-			SourceBroker: Fate(path, done, PartySourceBroker, c),
+			Host:         EndingOf(path, done, PartyHost, c),
+			SourcePlugin: EndingOf(path, done, PartySourcePlugin, c),
+			SourceBroker: EndingOf(path, done, PartySourceBroker, c),
 		}
 		if slices.ContainsFunc(path, func(d Done) bool { return d.Step.To != TargetNone }) {
-			s.TargetPlugin = Fate(path, done, PartyTargetPlugin, c)
-			s.TargetBroker = Fate(path, done, PartyTargetBroker, c)
+			s.TargetPlugin = EndingOf(path, done, PartyTargetPlugin, c)
+			s.TargetBroker = EndingOf(path, done, PartyTargetBroker, c)
 		}
 		return s
 	}

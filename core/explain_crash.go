@@ -8,7 +8,7 @@ type Done struct {
 	Result Result
 }
 
-// Fate returns what can happen to a message if a process crashes partway through path.
+// EndingOf returns what can happen to a message if a process crashes partway through path.
 // The path must come from the plan for c. The argument dies is the process that
 // crashes, and the argument done is the number of steps completed by then. A crash
 // during a step has the same effect as a crash just before or just after it.
@@ -16,7 +16,7 @@ type Done struct {
 // A verdict takes effect when the plugin accepts it. Whether a published message
 // survives depends on its destination's [Confirm] level. Before the first step the
 // handler may still be running, so the result depends on the source's [Unsettled] mode.
-func Fate(path []Done, done int, dies Party, c *Case) Ending {
+func EndingOf(path []Done, done int, dies Party, c *Case) Ending {
 	state := stateAfter(path, done, c)
 	crashed := crashSetOf(dies, state.destination)
 	return state.ending(crashed)

@@ -69,7 +69,7 @@ func (r endingsByStage) add(stage Stage, path Path, done int, c *Case) {
 	state := stateAfter(path, done, c)
 	for party := PartyHost; party <= PartyTargetBroker; party++ {
 		crashed := crashSetOf(party, state.destination)
-		endings[party] |= Fate(path, done, party, c) | state.riskAfterRequeueOrPublish(stage, crashed)
+		endings[party] |= EndingOf(path, done, party, c) | state.riskAfterRequeueOrPublish(stage, crashed)
 		if done > 0 {
 			endings[party] |= state.lostReceiptRisk(path[done-1].Step, crashed)
 		}
@@ -95,7 +95,7 @@ func (m *messageState) lostReceiptRisk(s Step, crashed crashSet) Ending {
 }
 
 // riskAfterRequeueOrPublish returns the possible ending if the crash comes after a
-// requeue or a confirmed publish, or 0 if there is no risk. [Fate] does not cover that
+// requeue or a confirmed publish, or 0 if there is no risk. [EndingOf] does not cover that
 // period.
 func (m *messageState) riskAfterRequeueOrPublish(stage Stage, crashed crashSet) Ending {
 	s := &m.c.Source

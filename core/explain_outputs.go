@@ -58,7 +58,7 @@ func (e *explainer) prependOutputs(r *Row, path Path, c Case, names Names) {
 	r.Ends, r.Steps = 0, nil
 	for i, pub := range out {
 		c.Retry = *pub.to
-		r.Ends |= Fate(fullPath, len(fullPath), PartyNobody, &c)
+		r.Ends |= EndingOf(fullPath, len(fullPath), PartyNobody, &c)
 		r.Steps = mergeCrashSteps(r.Steps, crashEffectsByStep(fullPath, &c, names), i)
 	}
 	for i, pub := range out {

@@ -125,7 +125,7 @@ func (e *explainer) describeSteps(result namedOutcome, class attemptClass) []str
 	for _, d := range path {
 		words = append(words, e.describeAction(d.Step, &c, names.Delay(d.Step.Delay))...)
 	}
-	switch ending := Fate(path, len(path), PartyNobody, &c); {
+	switch ending := EndingOf(path, len(path), PartyNobody, &c); {
 	case e.retriesLocally(path):
 		words = append(words, e.describeLocalSteps(path, names)...)
 	case ending == EndingLost:

@@ -39,7 +39,7 @@ func (p *Plan) successPath() Path {
 	return p.Path(func(Step) Result { return ResultDone }, nil)
 }
 
-func (p Path) has(a Action) bool {
+func (p Path) has(a Act) bool {
 	return slices.ContainsFunc(p, func(d Done) bool { return d.Step.Do == a })
 }
 

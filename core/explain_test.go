@@ -85,7 +85,7 @@ var goldenCases = []struct {
 				{Match: "As(*net.OpError)", Reaction: core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: 5 * time.Second}}},
 				{Match: "When(main.go:12)", Reaction: core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeAck}}},
 			},
-			Snooze: core.Snooze{Times: 100, Total: time.Hour},
+			Snooze: core.SnoozeLimits{Times: 100, Total: time.Hour},
 			Reply:  core.Route{State: core.RouteOpen, Restarts: true, Own: true, Caps: core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport}},
 			Publishes: []core.Route{
 				{To: core.Destination{Endpoint: "other", Name: "audit"}, State: core.RouteOpen, Restarts: true, Caps: core.Publishing{Confirms: core.ConfirmQueued, Retains: core.RetainTransport}},
@@ -100,7 +100,7 @@ var goldenCases = []struct {
 	{
 		"budget", core.Policy{MaxAttempts: 5, Elapsed: true},
 		[]core.Capabilities{outcometable.Kinds()["C"]}, core.Route{}, core.Route{},
-		core.Declared{Cap: true, MaxElapsed: 10 * time.Minute, Workers: 4, ByKey: true, Snooze: core.Snooze{Times: 3, Total: time.Minute}},
+		core.Declared{Cap: true, MaxElapsed: 10 * time.Minute, Workers: 4, ByKey: true, Snooze: core.SnoozeLimits{Times: 3, Total: time.Minute}},
 	},
 	{ // MQTT, whose copies come back to this host
 		"returns", core.Policy{MaxAttempts: 3, Backoff: true},
@@ -145,12 +145,12 @@ func TestExplainGolden(t *testing.T) {
 	}
 }
 
-// Explain's row for a first retry shows the plan that Decide returns.
+// Explain's row for a first retry shows the plan that BuildPlan returns.
 func TestExplainPrintsThePlan(t *testing.T) {
 	p := core.Policy{MaxAttempts: 3}
 	c := core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 	var plan core.Plan
-	core.Decide(&p, &c, &plan)
+	core.BuildPlan(&p, &c, &plan)
 	table := core.Explain(p, []core.Capabilities{c.Source}, c.Retry, core.Route{}, core.Declared{Cap: true})
 	want := plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil).Text(core.Names{
 		Retry: open.To.String(),

@@ -21,7 +21,7 @@ func (e *explainer) ackTimeout() time.Duration {
 
 // waitFor returns where a message waits if its first delivery fails for an external reason, such as
 // an outage.
-func (e *explainer) waitFor(c fate.Case) fate.Fate {
+func (e *explainer) waitFor(c fate.Failure) fate.Fate {
 	d := e.declared
 	rules := fate.Rules{MaxSnoozes: d.Snooze.Times, MaxSnoozeTime: math.MaxInt64, PublishTimeout: math.MaxInt64, Journal: d.BatchJournal}
 	source := fate.Source{Redelivers: e.source.Unsettled != UnsettledLost, DropsOverflow: d.DropsOverflow, AckTimeout: e.ackTimeout()}
@@ -34,7 +34,7 @@ func (e *explainer) describeOutage() string {
 	if d.Inbox || d.Forward.State != RouteOpen && len(d.Publishes) == 0 {
 		return ""
 	}
-	switch f := e.waitFor(fate.Case{Blame: fate.BlameDestination, Handled: true, Outage: math.MaxInt64, Refused: math.MaxInt64}); {
+	switch f := e.waitFor(fate.Failure{Blame: fate.BlameDestination, Handled: true, Outage: math.MaxInt64, Refused: math.MaxInt64}); {
 	case f.Action == fate.WaitInJournal && f.Urgent:
 		return "If a fixed destination fails, publishes wait in the journal and use no attempt."
 	case f.Action == fate.WaitInJournal:
@@ -50,13 +50,13 @@ func (e *explainer) describeOutage() string {
 // snoozeRows returns the row for a snoozed delivery, if snoozing is enabled. Such a
 // delivery waits unacked, and the host sends nothing to the source.
 func (e *explainer) snoozeRows() []Row {
-	if e.waitFor(fate.Case{Blame: fate.BlameNobody}).Action != fate.Snooze {
+	if e.waitFor(fate.Failure{Blame: fate.BlameNobody}).Action != fate.Snooze {
 		return nil
 	}
 	const d = time.Second
 	name := "snooze d"
 	limits := fmt.Sprintf("after %d snoozes or %s in total", e.declared.Snooze.Times, term.ShortDuration(e.declared.Snooze.Total))
-	if e.waitFor(fate.Case{Blame: fate.BlameNobody, Delay: e.source.MaxHold}).Action != fate.Snooze {
+	if e.waitFor(fate.Failure{Blame: fate.BlameNobody, Delay: e.source.MaxHold}).Action != fate.Snooze {
 		name += " < " + term.ShortDuration(e.source.MaxHold)
 		limits += ", or if the ack timeout would expire first"
 	}
@@ -75,7 +75,7 @@ func (e *explainer) snoozeRows() []Row {
 		Attempt: "any",
 		Plan:    path.Text(names) + "; run the handler again",
 		Order:   order,
-		Ends:    Fate(path, len(path), PartyNobody, &c),
+		Ends:    EndingOf(path, len(path), PartyNobody, &c),
 		Notes:   []string{"a snooze does not count as an attempt; it is treated as retry-after d " + limits},
 		Steps:   crashEffectsByStep(path, &c, names),
 	}}

@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// FuzzDecide checks that Decide returns a finite, deterministic plan for any input, including the
+// FuzzBuildPlan checks that BuildPlan returns a finite, deterministic plan for any input, including the
 // contradictory capabilities of a faulty plugin.
-func FuzzDecide(f *testing.F) {
+func FuzzBuildPlan(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{1, 1, 1, 1, 3, 1, 1, 1, 0, 1, 5, 2, 1, 1, 2, 3, 0, 1, 1, 1})
 	f.Add([]byte{2, 2, 2, 1, 3, 1, 1, 1, 3, 1, 3, 3, 1, 1, 1, 3, 2, 0, 1, 0, 255, 255, 255, 255, 255, 255, 255, 255, 1})
@@ -51,15 +51,15 @@ func FuzzDecide(f *testing.F) {
 		}
 		c.Spent, p.Elapsed = next(2) == 1, next(2) == 1
 		var plan, again core.Plan
-		core.Decide(&p, &c, &plan)
-		core.Decide(&p, &c, &again)
+		core.BuildPlan(&p, &c, &plan)
+		core.BuildPlan(&p, &c, &again)
 		if plan != again {
 			t.Fatalf("two calls gave different plans: %s and %s", &plan, &again)
 		}
 		everyPath(&plan, func(path core.Path) {
 			for dies := core.PartyNobody; dies <= core.PartyTargetBroker; dies++ {
-				if core.Fate(path, len(path)/2, dies, &c) == 0 {
-					t.Fatalf("Fate returns no ending for %s if %s crashes", path, dies)
+				if core.EndingOf(path, len(path)/2, dies, &c) == 0 {
+					t.Fatalf("EndingOf returns no ending for %s if %s crashes", path, dies)
 				}
 			}
 		})

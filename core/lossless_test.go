@@ -22,7 +22,7 @@ func TestLosslessPlansNeverDiscardAFailedMessage(t *testing.T) {
 			continue
 		}
 		s.policy.Lossless = true
-		core.Decide(&s.policy, &s.c, &s.plan)
+		core.BuildPlan(&s.policy, &s.c, &s.plan)
 		if why := wellFormed(s); why != "" {
 			t.Fatalf("%s\n%s", why, s)
 		}

@@ -2,9 +2,9 @@
 
 package core
 
-// Policy is the part of a handler's retry options that [Decide] reads. The caller
+// Policy is the part of a handler's retry options that [BuildPlan] reads. The caller
 // resolves destinations, backoff and jitter first, so a retry with a Backoff
-// reaches Decide as [OutcomeRetryAfter].
+// reaches BuildPlan as [OutcomeRetryAfter].
 type Policy struct {
 	MaxAttempts uint32 // attempt limit, including the first delivery; 0 = unlimited
 	DeadLetter  bool   // DeadLetterTo is set

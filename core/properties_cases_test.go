@@ -115,7 +115,7 @@ func everyDecision(step int) iter.Seq[*decision] {
 						for _, local := range slices.Compact([]bool{false, c.Retry.Local}) {
 							s.policy, s.c = p, c
 							s.policy.Local = local
-							core.Decide(&s.policy, &s.c, &s.plan)
+							core.BuildPlan(&s.policy, &s.c, &s.plan)
 							s.capped = s.plan.Notes&core.NoteCap != 0
 							if !yield(&s) {
 								return
@@ -211,7 +211,7 @@ var (
 	ofParks     = []core.Result{core.ResultDone, core.ResultFailed}
 )
 
-func resultsOf(a core.Action) []core.Result {
+func resultsOf(a core.Act) []core.Result {
 	switch a {
 	case core.ActAck, core.ActReject, core.ActRequeue:
 		return ofVerdicts

@@ -33,7 +33,7 @@ func TestExplainCoversEveryOutcome(t *testing.T) {
 			LongestBackoff: time.Minute, MaxElapsed: time.Hour, Floor: time.Second, Journal: rapid.Bool().Draw(t, "journal") || r.Store,
 			Panic: reaction.Draw(t, "panic"), Undecodable: reaction.Draw(t, "undecodable"),
 			Errors:  []core.ErrorClass{{Match: "Is(a)", Reaction: reaction.Draw(t, "error")}},
-			Snooze:  core.Snooze{Times: 1, Total: time.Hour},
+			Snooze:  core.SnoozeLimits{Times: 1, Total: time.Hour},
 			Forward: rapid.SampledFrom(retryRoutes).Draw(t, "forward"),
 			Reply:   rapid.SampledFrom(retryRoutes).Draw(t, "reply"),
 			Workers: rapid.IntRange(0, 2).Draw(t, "workers"), ByKey: rapid.Bool().Draw(t, "by key"),

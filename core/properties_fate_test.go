@@ -34,7 +34,7 @@ func fateBeforeTheFirstStep(s *decision, path core.Path) string {
 		want = core.EndingDoubled
 	}
 	for _, dies := range []core.Party{core.PartyHost, core.PartySourcePlugin, core.PartySourceBroker} {
-		if got := core.Fate(path, 0, dies, &s.c); got != want {
+		if got := core.EndingOf(path, 0, dies, &s.c); got != want {
 			return fmt.Sprintf("fate if %s dies is %s, want %s", dies, got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func crashLosesNothing(s *decision, path core.Path) string {
 			gone = gone || d.Result == core.ResultStaleGone
 		}
 		for _, dies := range parties {
-			end := core.Fate(path, done, dies, &s.c)
+			end := core.EndingOf(path, done, dies, &s.c)
 			if end == 0 {
 				return fmt.Sprintf("no ending if %s dies after %d steps", dies, done)
 			}
@@ -131,7 +131,7 @@ func crashLosesNothing(s *decision, path core.Path) string {
 // If nothing fails or crashes, no message is duplicated, and a final outcome results in EndingDone.
 func noDuplicatesWithoutFailure(s *decision) string {
 	path := s.plan.Path(func(core.Step) core.Result { return core.ResultDone }, nil)
-	end := core.Fate(path, len(path), core.PartyNobody, &s.c)
+	end := core.EndingOf(path, len(path), core.PartyNobody, &s.c)
 	switch o := s.c.Outcome.Kind; {
 	case end&core.EndingDoubled != 0:
 		return "the message is duplicated"

@@ -29,7 +29,7 @@ func spentActsLikeAttemptLimit(s *decision) string {
 		}
 	}
 	var plan core.Plan
-	core.Decide(&p, &c, &plan)
+	core.BuildPlan(&p, &c, &plan)
 	if plan != s.plan {
 		return "at the attempt limit the plan is " + plan.String()
 	}
@@ -51,7 +51,7 @@ func timeLimitActsLikeAttemptLimit(s *decision) string {
 		}
 	}
 	var plan core.Plan
-	core.Decide(&p, &c, &plan)
+	core.BuildPlan(&p, &c, &plan)
 	if plan != s.plan {
 		return "below an attempt limit the plan is " + plan.String()
 	}

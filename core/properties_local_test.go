@@ -12,7 +12,7 @@ import (
 )
 
 // does reports whether the plan has a step that performs the given action.
-func (s *decision) does(a core.Action) bool {
+func (s *decision) does(a core.Act) bool {
 	return slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Do == a })
 }
 
@@ -52,7 +52,7 @@ func localRetriesReplaceOnlyCopies(s *decision) string {
 	c := s.c
 	c.Retry, c.Full = core.Route{State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}, false
 	var copies core.Plan
-	core.Decide(&s.policy, &c, &copies)
+	core.BuildPlan(&s.policy, &c, &copies)
 	if hasRetryStep(&copies) != s.retriesLocally() || !s.retriesLocally() && copies != s.plan {
 		return "with copies the plan is " + copies.String()
 	}

@@ -75,7 +75,7 @@ func TestRandomPlansHaveTheProperties(t *testing.T) {
 		if caps.Counts == core.CountNative {
 			s.c.Attempt.Native = rapid.Uint32().Draw(t, "native")
 		}
-		core.Decide(&s.policy, &s.c, &s.plan)
+		core.BuildPlan(&s.policy, &s.c, &s.plan)
 		s.capped = s.plan.Notes&core.NoteCap != 0
 		for _, p := range properties {
 			if p.onPlan != nil {

@@ -99,7 +99,7 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 	}
 }
 
-// No plan exceeds MaxSteps, whatever the outcome and its cause. Decide would panic if one did.
+// No plan exceeds MaxSteps, whatever the outcome and its cause. BuildPlan would panic if one did.
 func TestPlansFitInMaxSteps(t *testing.T) {
 	longest, take := uint8(0), everyNth(step())
 	var plan core.Plan
@@ -110,7 +110,7 @@ func TestPlansFitInMaxSteps(t *testing.T) {
 					for _, after := range []time.Duration{0, 5 * time.Second, 20 * time.Second, time.Hour} {
 						o := core.Outcome{Kind: kind, Cause: cause, After: after}
 						for c := range everyCase(s, p, o, take) {
-							core.Decide(&p, &c, &plan)
+							core.BuildPlan(&p, &c, &plan)
 							longest = max(longest, plan.N)
 						}
 					}
@@ -137,7 +137,7 @@ func pathInputsOf(s *decision) pathInputs {
 	return pathInputs{s.plan, s.c.Source, s.c.Outcome, s.c.Void, s.c.Retry, s.c.Journal, s.capped, s.c.Held}
 }
 
-func isVerdict(a core.Action) bool {
+func isVerdict(a core.Act) bool {
 	switch a {
 	case core.ActAck, core.ActReject, core.ActRelease, core.ActRequeue, core.ActKeep:
 		return true
@@ -257,7 +257,7 @@ func lossesAreLogged(s *decision, path core.Path) string {
 	if !retry || s.capped || cutShort(path) {
 		return ""
 	}
-	end := core.Fate(path, len(path), core.PartyNobody, &s.c)
+	end := core.EndingOf(path, len(path), core.PartyNobody, &s.c)
 	left := end == core.EndingLost // an unknown receipt does not count as a loss
 	for _, d := range path {
 		// A release also needs a log line if only a later reconnect would redeliver the message.
@@ -346,7 +346,7 @@ func emptyPolicyPublishesNothing(s *decision) string {
 	return ""
 }
 
-// Decide depends only on the policy and the case, and modifies neither.
+// BuildPlan depends only on the policy and the case, and modifies neither.
 func pure(s *decision) string {
 	var again core.Plan
 	p, c := s.policy, s.c
@@ -354,7 +354,7 @@ func pure(s *decision) string {
 		again.Steps[i] = core.Step{Do: core.ActStop, Else: 200, Count: 99}
 	}
 	again.N, again.Notes = 77, 0xff
-	core.Decide(&p, &c, &again)
+	core.BuildPlan(&p, &c, &again)
 	switch {
 	case again != s.plan:
 		return "a second call gives the plan " + again.String()

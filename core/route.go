@@ -110,7 +110,7 @@ func reachesDeliveryLimit(p *Policy, profiles []Capabilities) bool {
 }
 
 // whyNackFails says why a retry needs a copy or a local retry. It returns "" if the transport can
-// carry out the retry. [Decide] calls it for each retry, with that retry's delay.
+// carry out the retry. [BuildPlan] calls it for each retry, with that retry's delay.
 func whyNackFails(p *Policy, source *Capabilities, delayed bool, delay time.Duration) string {
 	switch {
 	case source.Counts == CountNative:

@@ -79,7 +79,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		declared.Undecodable = core.Reaction{} // mark the drop as the default, because an explicit AsDrop is not reported as a risk
 	}
 	if !s.config.handler.nilHandler { // without a handler, nothing can snooze
-		declared.Snooze = core.Snooze{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
+		declared.Snooze = core.SnoozeLimits{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
 	}
 	return policy, declared
 }

@@ -86,7 +86,7 @@ func (s *servedSubscription) acksBeforeCopy(source core.Capabilities, delay time
 	policy := s.policy
 	policy.Lossless = false
 	var plan core.Plan
-	core.Decide(&policy, &c, &plan)
+	core.BuildPlan(&policy, &c, &plan)
 	return source.Ack != core.AckNone && plan.Notes&core.NoteWindow != 0
 }
 

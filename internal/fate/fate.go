@@ -2,7 +2,7 @@
 
 // Package fate decides what happens to a message that could not be finished: it is retried, it
 // waits without using an attempt, or it is given up. [Decide] is the only place that knows those
-// rules. core.Decide turns a retry or a give-up into steps for the transport.
+// rules. core.BuildPlan turns a retry or a give-up into steps for the transport.
 //
 // The package is separate from core so that its names are not public API.
 package fate
@@ -56,8 +56,8 @@ const (
 	BlameDependency               // a database or schema registry fails, or a destination is slow
 )
 
-// Case describes one failure.
-type Case struct {
+// Failure describes one failure.
+type Failure struct {
 	Blame      Blame
 	Attempt    uint64        // the attempt number, starting at 1; 0 if unknown
 	Elapsed    time.Duration // the time since the message first failed
@@ -121,7 +121,7 @@ type Fate struct {
 }
 
 // Decide returns the fate of a message after a failure. It is a pure function.
-func Decide(r *Rules, s *Source, c *Case) Fate {
+func Decide(r *Rules, s *Source, c *Failure) Fate {
 	if f := wait(r, s, c); f.Action.Waits() {
 		return f
 	}
@@ -156,7 +156,7 @@ func (r *Rules) IsLate(elapsed time.Duration) bool {
 // Limited reports whether the attempts are limited in number or time.
 func (r *Rules) Limited() bool { return r.MaxAttempts > 0 || r.MaxElapsed > 0 }
 
-func giveUp(r *Rules, s *Source, c *Case) Reason {
+func giveUp(r *Rules, s *Source, c *Failure) Reason {
 	switch {
 	case c.Blame == BlamePermanent:
 		return NeverRetried

@@ -23,24 +23,24 @@ func TestFailureIsRetriedUntilALimitGivesItUp(t *testing.T) {
 	for name, tt := range map[string]struct {
 		rules  Rules
 		source Source
-		c      Case
+		c      Failure
 		want   Reason
 	}{
-		"below the attempt limit":       {plain, queue, Case{Attempt: 2}, NotGivenUp},
-		"at the attempt limit":          {plain, queue, Case{Attempt: 3}, AttemptLimit},
-		"unknown attempt":               {plain, queue, Case{}, NotGivenUp},
-		"permanent failure":             {plain, queue, Case{Attempt: 1, Blame: BlamePermanent}, NeverRetried},
-		"within the time limit":         {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour - 1}, NotGivenUp},
-		"at the time limit":             {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour}, TimeLimit},
-		"no limit":                      {Rules{}, queue, Case{Attempt: 1000}, NotGivenUp},
-		"dead letters and no limit":     {Rules{DeadLetter: true}, queue, Case{Attempt: 1}, NoRetries},
-		"replay without a limit":        {Rules{}, replay, Case{Attempt: 1}, NeverRetried},
-		"too many snoozes":              {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Snoozes: 2}, NotGivenUp},
-		"and on the last attempt":       {plain, queue, Case{Attempt: 3, Blame: BlameNobody, Snoozes: 2}, AttemptLimit},
-		"snoozed for too long":          {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Delay: 1, SnoozeTime: time.Hour}, NotGivenUp},
-		"snooze past ack timeout":       {plain, timedQueue, Case{Attempt: 1, Blame: BlameNobody, Delay: 10 * time.Second, Age: 10 * time.Second}, NotGivenUp},
-		"publish that cannot wait":      {plain, lossy, Case{Attempt: 1, Blame: BlameDestination, Handled: true}, NotGivenUp},
-		"shutdown with nowhere to wait": {plain, Source{}, Case{Attempt: 3, Blame: BlameConnection, Leaving: true}, AttemptLimit},
+		"below the attempt limit":       {plain, queue, Failure{Attempt: 2}, NotGivenUp},
+		"at the attempt limit":          {plain, queue, Failure{Attempt: 3}, AttemptLimit},
+		"unknown attempt":               {plain, queue, Failure{}, NotGivenUp},
+		"permanent failure":             {plain, queue, Failure{Attempt: 1, Blame: BlamePermanent}, NeverRetried},
+		"within the time limit":         {Rules{MaxElapsed: time.Hour}, queue, Failure{Elapsed: time.Hour - 1}, NotGivenUp},
+		"at the time limit":             {Rules{MaxElapsed: time.Hour}, queue, Failure{Elapsed: time.Hour}, TimeLimit},
+		"no limit":                      {Rules{}, queue, Failure{Attempt: 1000}, NotGivenUp},
+		"dead letters and no limit":     {Rules{DeadLetter: true}, queue, Failure{Attempt: 1}, NoRetries},
+		"replay without a limit":        {Rules{}, replay, Failure{Attempt: 1}, NeverRetried},
+		"too many snoozes":              {plain, queue, Failure{Attempt: 1, Blame: BlameNobody, Snoozes: 2}, NotGivenUp},
+		"and on the last attempt":       {plain, queue, Failure{Attempt: 3, Blame: BlameNobody, Snoozes: 2}, AttemptLimit},
+		"snoozed for too long":          {plain, queue, Failure{Attempt: 1, Blame: BlameNobody, Delay: 1, SnoozeTime: time.Hour}, NotGivenUp},
+		"snooze past ack timeout":       {plain, timedQueue, Failure{Attempt: 1, Blame: BlameNobody, Delay: 10 * time.Second, Age: 10 * time.Second}, NotGivenUp},
+		"publish that cannot wait":      {plain, lossy, Failure{Attempt: 1, Blame: BlameDestination, Handled: true}, NotGivenUp},
+		"shutdown with nowhere to wait": {plain, Source{}, Failure{Attempt: 3, Blame: BlameConnection, Leaving: true}, AttemptLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := Fate{Action: Retry}
@@ -69,7 +69,7 @@ func TestShutdownStoresAMessageNearTheDeliveryLimitIfTheJournalCanGiveItUp(t *te
 		"the source gives it up": {Rules{Journal: true}, counting, 3, WaitAtSource},
 		"returning is free":      {Rules{Journal: true, LocalRetries: true}, Source{Redelivers: true, MaxDeliveries: 5}, 3, WaitAtSource},
 	} {
-		if got := Decide(&tt.rules, &tt.source, &Case{Blame: BlameNobody, Leaving: true, Deliveries: tt.deliveries}); got.Action != tt.want {
+		if got := Decide(&tt.rules, &tt.source, &Failure{Blame: BlameNobody, Leaving: true, Deliveries: tt.deliveries}); got.Action != tt.want {
 			t.Errorf("%s: got %v, want %v", name, got.Action, tt.want)
 		}
 	}
@@ -79,32 +79,32 @@ func TestWhereAMessageWaits(t *testing.T) {
 	for name, tt := range map[string]struct {
 		rules  Rules
 		source Source
-		c      Case
+		c      Failure
 		want   Action
 	}{
-		"snooze":                        {plain, queue, Case{Blame: BlameNobody, Snoozes: 1}, Snooze},
-		"snooze at shutdown":            {plain, queue, Case{Blame: BlameNobody, Snoozes: 2, Leaving: true}, WaitAtSource},
-		"short outage":                  {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute - 1, Outage: time.Hour, Age: time.Hour}, WaitUnacked},
-		"destination down for a minute": {journaled, queue, Case{Blame: BlameDestination, Refused: time.Minute}, WaitInJournal},
-		"full quota of a chosen topic":  {journaled, queue, Case{Blame: BlameDestination, Handled: true, OverQuota: true}, WaitInJournal},
-		"without a journal":             {plain, queue, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
-		"broker unreachable":            {journaled, queue, Case{Blame: BlameConnection, Outage: time.Hour}, WaitUnacked},
-		"database down":                 {journaled, queue, Case{Blame: BlameDependency, Age: time.Hour}, WaitUnacked},
-		"early in an ack timeout":       {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5*time.Second - 1}, WaitUnacked},
-		"a quarter of an ack timeout":   {journaled, timedQueue, Case{Blame: BlameConnection, Age: 5 * time.Second}, WaitInJournal},
-		"old message, new outage":       {journaled, timedQueue, Case{Blame: BlameConnection, Handled: true, Age: 15 * time.Second}, WaitUnacked},
-		"far from the delivery limit":   {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 7}, WaitUnacked},
-		"near the delivery limit":       {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8}, WaitInQueue},
-		"already going to its queue":    {plain, timedQueue, Case{Blame: BlameConnection, Age: time.Hour, Deliveries: 8, Renewing: true}, WaitUnacked},
-		"probe near the delivery limit": {plain, timedQueue, Case{Probe: true, Deliveries: 8}, WaitInQueue},
-		"lossy source":                  {journaled, lossy, Case{Blame: BlameDependency}, WaitInJournal},
-		"publish on a lossy source":     {journaled, lossy, Case{Blame: BlameConnection, Handled: true}, WaitUnacked},
-		"after a second":                {journaled, lossy, Case{Blame: BlameConnection, Handled: true, Outage: time.Second}, WaitInJournal},
-		"lossy source and no journal":   {plain, lossy, Case{Blame: BlameDependency, Snoozes: 2}, WaitUnacked},
-		"shutdown without redelivery":   {journaled, Source{}, Case{Blame: BlameConnection, Handled: true, Leaving: true}, WaitInJournal},
-		"stored publish":                {journaled, storedItem, Case{Blame: BlameDestination, Handled: true}, WaitInJournal},
-		"stored retry, database down":   {journaled, storedItem, Case{Blame: BlameDependency}, WaitUnacked},
-		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
+		"snooze":                        {plain, queue, Failure{Blame: BlameNobody, Snoozes: 1}, Snooze},
+		"snooze at shutdown":            {plain, queue, Failure{Blame: BlameNobody, Snoozes: 2, Leaving: true}, WaitAtSource},
+		"short outage":                  {journaled, queue, Failure{Blame: BlameDestination, Refused: time.Minute - 1, Outage: time.Hour, Age: time.Hour}, WaitUnacked},
+		"destination down for a minute": {journaled, queue, Failure{Blame: BlameDestination, Refused: time.Minute}, WaitInJournal},
+		"full quota of a chosen topic":  {journaled, queue, Failure{Blame: BlameDestination, Handled: true, OverQuota: true}, WaitInJournal},
+		"without a journal":             {plain, queue, Failure{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
+		"broker unreachable":            {journaled, queue, Failure{Blame: BlameConnection, Outage: time.Hour}, WaitUnacked},
+		"database down":                 {journaled, queue, Failure{Blame: BlameDependency, Age: time.Hour}, WaitUnacked},
+		"early in an ack timeout":       {journaled, timedQueue, Failure{Blame: BlameConnection, Age: 5*time.Second - 1}, WaitUnacked},
+		"a quarter of an ack timeout":   {journaled, timedQueue, Failure{Blame: BlameConnection, Age: 5 * time.Second}, WaitInJournal},
+		"old message, new outage":       {journaled, timedQueue, Failure{Blame: BlameConnection, Handled: true, Age: 15 * time.Second}, WaitUnacked},
+		"far from the delivery limit":   {plain, timedQueue, Failure{Blame: BlameConnection, Age: time.Hour, Deliveries: 7}, WaitUnacked},
+		"near the delivery limit":       {plain, timedQueue, Failure{Blame: BlameConnection, Age: time.Hour, Deliveries: 8}, WaitInQueue},
+		"already going to its queue":    {plain, timedQueue, Failure{Blame: BlameConnection, Age: time.Hour, Deliveries: 8, Renewing: true}, WaitUnacked},
+		"probe near the delivery limit": {plain, timedQueue, Failure{Probe: true, Deliveries: 8}, WaitInQueue},
+		"lossy source":                  {journaled, lossy, Failure{Blame: BlameDependency}, WaitInJournal},
+		"publish on a lossy source":     {journaled, lossy, Failure{Blame: BlameConnection, Handled: true}, WaitUnacked},
+		"after a second":                {journaled, lossy, Failure{Blame: BlameConnection, Handled: true, Outage: time.Second}, WaitInJournal},
+		"lossy source and no journal":   {plain, lossy, Failure{Blame: BlameDependency, Snoozes: 2}, WaitUnacked},
+		"shutdown without redelivery":   {journaled, Source{}, Failure{Blame: BlameConnection, Handled: true, Leaving: true}, WaitInJournal},
+		"stored publish":                {journaled, storedItem, Failure{Blame: BlameDestination, Handled: true}, WaitInJournal},
+		"stored retry, database down":   {journaled, storedItem, Failure{Blame: BlameDependency}, WaitUnacked},
+		"replay":                        {journaled, replay, Failure{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.c.Attempt = 3 // use the last attempt, so that a counted failure would reach the attempt limit
@@ -117,7 +117,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 
 func TestOutageUsesNoAttemptIfThereIsAJournal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		rules, source, c := rapid.Make[Rules]().Draw(t, "rules"), rapid.Make[Source]().Draw(t, "source"), rapid.Make[Case]().Draw(t, "case")
+		rules, source, c := rapid.Make[Rules]().Draw(t, "rules"), rapid.Make[Source]().Draw(t, "source"), rapid.Make[Failure]().Draw(t, "case")
 		rules.Journal = true
 		source.Origin = rapid.SampledFrom([]Origin{FromBroker, FromJournal, FromReplay}).Draw(t, "origin")
 		source.Redelivers = source.Redelivers || source.Origin != FromBroker

@@ -20,7 +20,7 @@ const (
 func UsableAckTimeout(timeout time.Duration) time.Duration { return timeout - timeout/20 }
 
 // wait returns where the message waits without using an attempt, or the zero Fate if it cannot.
-func wait(r *Rules, s *Source, c *Case) Fate {
+func wait(r *Rules, s *Source, c *Failure) Fate {
 	switch {
 	case c.Blame == BlameMessage, c.Blame == BlamePermanent:
 		return Fate{}
@@ -34,7 +34,7 @@ func wait(r *Rules, s *Source, c *Case) Fate {
 	return waitOutOutage(r, s, c)
 }
 
-func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
+func snooze(r *Rules, s *Source, c *Failure, delay time.Duration) Fate {
 	withinLimits := c.Snoozes < r.MaxSnoozes && delay <= r.MaxSnoozeTime-c.SnoozeTime
 	beforeAckTimeout := s.AckTimeout == 0 || delay <= UsableAckTimeout(s.AckTimeout)-c.Age
 	if !withinLimits || !beforeAckTimeout {
@@ -45,7 +45,7 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 
 // waitOutOutage keeps a message unacked during an outage. Once that is no longer safe, the message waits in
 // the journal or its queue instead.
-func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
+func waitOutOutage(r *Rules, s *Source, c *Failure) Fate {
 	waited := c.Outage
 	if !c.Handled { // the message has been waiting since the outage began or since it arrived, whichever is earlier
 		waited = max(waited, c.Age)
@@ -78,7 +78,7 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 }
 
 // refuge returns where a message can wait if it must not stay unacked, or None.
-func refuge(r *Rules, s *Source, c *Case) Action {
+func refuge(r *Rules, s *Source, c *Failure) Action {
 	switch {
 	case s.Origin == FromReplay, s.Origin == FromJournal && c.Blame == BlameDependency:
 		return None
@@ -92,17 +92,17 @@ func refuge(r *Rules, s *Source, c *Case) Action {
 
 // needsRescue reports whether a few more restarts would make the source discard the message, and the
 // journal can store it instead. The journal cannot if dead-lettering is left to the source.
-func needsRescue(r *Rules, s *Source, c *Case) bool {
+func needsRescue(r *Rules, s *Source, c *Failure) bool {
 	return s.CountsReturn && hasFewDeliveries(s, c) && r.Journal && (r.LocalRetries || r.DeadLetter)
 }
 
 // nearDeliveryLimit reports whether a few more ack timeouts would make the source discard the
 // message, and republishing it to its subscription can prevent that.
-func nearDeliveryLimit(s *Source, c *Case) bool {
+func nearDeliveryLimit(s *Source, c *Failure) bool {
 	return s.OwnAddress && s.AckTimeout > 0 && hasFewDeliveries(s, c)
 }
 
-func hasFewDeliveries(s *Source, c *Case) bool {
+func hasFewDeliveries(s *Source, c *Failure) bool {
 	return s.MaxDeliveries > 0 && uint64(c.Deliveries)+spareDeliveries >= uint64(s.MaxDeliveries)
 }
 

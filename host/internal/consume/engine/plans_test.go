@@ -135,18 +135,18 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 
 // scripted holds the results that a row of the settlement table prescribes for each action.
 type scripted struct {
-	results map[core.Action][]core.Result
+	results map[core.Act][]core.Result
 	returns bool
 }
 
 // parse extracts the results that the plugin and the journal must return in a trial.
 func parse(x outcometable.Trial) scripted {
-	s := scripted{results: make(map[core.Action][]core.Result), returns: strings.HasPrefix(x.Name, "returns")}
+	s := scripted{results: make(map[core.Act][]core.Result), returns: strings.HasPrefix(x.Name, "returns")}
 	results := x.Results()
 	for i, text := range strings.Split(x.Want, "; ") {
 		word, _, _ := strings.Cut(text, "(")
 		word, _, _ = strings.Cut(word, "=")
-		action, ok := map[string]core.Action{
+		action, ok := map[string]core.Act{
 			"PUBLISH": core.ActPublish, "ACK": core.ActAck, "STORE": core.ActStore, "PARK": core.ActPark,
 		}[strings.SplitN(word, "+", 2)[0]]
 		if ok {
@@ -157,7 +157,7 @@ func parse(x outcometable.Trial) scripted {
 }
 
 // fails reports whether the action fails.
-func (s scripted) fails(a core.Action) bool {
+func (s scripted) fails(a core.Act) bool {
 	return len(s.results[a]) > 0 && s.results[a][0] == core.ResultFailed
 }
 

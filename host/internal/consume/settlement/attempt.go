@@ -318,7 +318,7 @@ func (o *Options) rules() fate.Rules {
 }
 
 // fateOf adds the attempt's facts to c, and returns the message's fate.
-func (a *attempt) fateOf(c fate.Case) fate.Fate {
+func (a *attempt) fateOf(c fate.Failure) fate.Fate {
 	d := &a.Delivery
 	c.Attempt, c.Deliveries, c.Age = d.Number, a.deliveries, time.Since(d.Received)
 	c.Snoozes, c.SnoozeTime = d.Snoozes, a.SnoozeTime
@@ -338,7 +338,7 @@ func (a *attempt) fateOf(c fate.Case) fate.Fate {
 // fateOfResult decides what happens to a message whose handler has returned r, and returns any outage that made a
 // publish fail. The flag probe marks a circuit breaker's probe that stays unacked if it fails.
 func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage) {
-	c := fate.Case{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
+	c := fate.Failure{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
 	cause := noPublishOutage
 	switch kind := r.Outcome.Kind; {
 	case r.Outage:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package settlement carries out what happens to a message after its handler. It asks fate.Decide
-// whether a failed message is retried, waits or is given up, has core.Decide make a plan, and runs
+// whether a failed message is retried, waits or is given up, has core.BuildPlan make a plan, and runs
 // the steps: verdicts, copies, journal writes and log lines.
 //
 // A Settlement starts on a worker. At the first step that has to wait it detaches from

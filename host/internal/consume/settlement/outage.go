@@ -66,7 +66,7 @@ func (a *attempt) quotaOutage(to core.Destination) outage {
 }
 
 // describe adds the outage to c.
-func (o *outage) describe(c fate.Case) fate.Case {
+func (o *outage) describe(c fate.Failure) fate.Failure {
 	c.Blame, c.Outage, c.Refused = o.blame, age(o.since), age(o.refusing)
 	c.OverQuota = o.quota
 	return c
@@ -282,7 +282,7 @@ func (e *Executor) MarkRefused() {
 	}
 }
 
-func (d *sends) fateOf(c fate.Case) fate.Fate {
+func (d *sends) fateOf(c fate.Failure) fate.Fate {
 	c.Handled, c.Renewing = true, d.s.run.purpose == renewing
 	return d.s.fateOf(c)
 }
@@ -308,7 +308,7 @@ func (d *sends) mustTransfer(o outage) bool {
 	if o.since.IsZero() {
 		return false
 	}
-	f := d.fateOf(o.describe(fate.Case{}))
+	f := d.fateOf(o.describe(fate.Failure{}))
 	if f.Action != f.Refuge {
 		return false
 	}

@@ -33,7 +33,7 @@ import (
 // This file makes the plan for a handler's result. It then counts the call, records the failure, and builds the
 // dead letter or retry copy, in the order of planner.plan.
 
-// decision holds a message's fate, and the input and output of core.Decide. It is reused for the next
+// decision holds a message's fate, and the input and output of core.BuildPlan. It is reused for the next
 // delivery, which usually has the same profile.
 type decision struct {
 	fate   fate.Fate
@@ -53,7 +53,7 @@ func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	if o.RetryFunc != nil && d.Retry.State == core.RouteNone {
 		d.Retry.State = core.RouteOpen // until RetryFunc fails
 	}
-	core.Decide(&o.Policy, &d.Case, &d.plan)
+	core.BuildPlan(&o.Policy, &d.Case, &d.plan)
 	observed := o.Observe != nil || o.Finished != nil || e.OnResult != nil || o.MaxElapsed > 0
 	d.fastAck = core.VerdictUnspecified
 	switch first, second := &d.plan.Steps[0], &d.plan.Steps[1]; {
@@ -146,13 +146,13 @@ func (p planner) plan() {
 	r.start(&d.plan)
 }
 
-// describeCase fills in the input of core.Decide.
+// describeCase fills in the input of core.BuildPlan.
 func (p planner) describeCase() {
 	d, result := p.decision, &p.run.result
 	if d.fate.Reason == fate.NeverRetried && result.asksForRetry() {
 		result.Spent = true
 	}
-	// core.Decide knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
+	// core.BuildPlan knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
 	d.Held, d.Floor, d.Full = 0, 0, false
 	if !p.fromPlugin() {
@@ -169,7 +169,7 @@ func (p planner) describeCase() {
 	}
 }
 
-// chooseSteps calls core.Decide. It calls it again after computing a copy's destination, or if there is no
+// chooseSteps calls core.BuildPlan. It calls it again after computing a copy's destination, or if there is no
 // memory for a delayed copy.
 func (p planner) chooseSteps() {
 	e, d, r := p.e, p.decision, p.run
@@ -177,20 +177,20 @@ func (p planner) chooseSteps() {
 	if p.admission == crashing && d.fate.Action == fate.GiveUp {
 		policy = p.crashPolicy()
 	}
-	core.Decide(policy, &d.Case, &d.plan)
+	core.BuildPlan(policy, &d.Case, &d.plan)
 	if step := d.copyStep(); step != nil && step.To == core.TargetRetry && e.o.RetryFunc != nil {
 		if d.Retry, r.routeErr = e.o.RetryFunc(&p.Delivery); r.routeErr != nil {
 			d.Retry.State = core.RouteRefused
 		}
 		d.profile = nil
-		core.Decide(policy, &d.Case, &d.plan)
+		core.BuildPlan(policy, &d.Case, &d.plan)
 	}
 	if d.schedules() && !e.o.Copies.Offloads() {
 		if size := copies.Size(&p.Delivery.Message, 0); e.o.Copies.Reserve(e.Sender, size) {
 			r.reserved = size
 		} else {
 			d.Full = true
-			core.Decide(policy, &d.Case, &d.plan)
+			core.BuildPlan(policy, &d.Case, &d.plan)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (p planner) planStorage() {
 		d.Retry, d.profile = LocalRoute(true), nil
 	}
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, p.item.Void(), false
-	core.Decide(&core.Policy{Local: true}, &d.Case, &d.plan)
+	core.BuildPlan(&core.Policy{Local: true}, &d.Case, &d.plan)
 	p.run.start(&d.plan)
 }
 

@@ -75,7 +75,7 @@ func (one *send) confirmed() bool {
 func sendAll(s *Settlement) {
 	e, publishes := s.e, s.run.result.Publishes
 	d := &sends{s: s, began: time.Now(), missing: len(publishes)}
-	d.inOutage = d.fateOf(fate.Case{Blame: fate.BlameDestination})
+	d.inOutage = d.fateOf(fate.Failure{Blame: fate.BlameDestination})
 	d.all = d.one[:]
 	if len(publishes) > 1 {
 		d.all = make([]send, len(publishes))
@@ -412,10 +412,10 @@ func (d *sends) decide(f sendsFailure) {
 		if f.state != sendsTransferring {
 			s.decision.outage = noPublishOutage
 		}
-		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
+		s.decision.fate = d.fateOf(fate.Failure{Blame: fate.BlameDependency, Leaving: true})
 	case f.overQuota:
 		s.decision.outage = s.quotaOutage(f.to)
-		s.decision.fate = d.fateOf(s.decision.outage.describe(fate.Case{}))
+		s.decision.fate = d.fateOf(s.decision.outage.describe(fate.Failure{}))
 	case f.outage && f.state == sendsTransferring: // mustTransfer has already set the fate
 	default:
 		s.decision.fate = fate.Fate{}

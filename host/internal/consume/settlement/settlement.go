@@ -321,7 +321,7 @@ type run struct {
 	planned      bool
 	cursor       core.Cursor
 	step         core.Step
-	verdict      core.Action // the verdict that succeeded, or core.ActNone
+	verdict      core.Act // the verdict that succeeded, or core.ActNone
 	interruption interruption
 	fault        *core.Fault      // the fault of the last publish, verdict or journal write
 	final        frame.VerdictRun // the last verdict, which is sent without waiting for its result

@@ -173,7 +173,7 @@ func (e *Executor) NeedsRescue(item *stream.Item) bool {
 	if a.deliveries <= 1 && e.Phase() == Running {
 		return false
 	}
-	return a.fateOf(fate.Case{Blame: fate.BlameNobody, Leaving: true}).Action == fate.WaitInJournal
+	return a.fateOf(fate.Failure{Blame: fate.BlameNobody, Leaving: true}).Action == fate.WaitInJournal
 }
 
 // RequeueRunning gives the dispatcher a replacement for each running delivery that the source would not

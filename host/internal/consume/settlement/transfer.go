@@ -161,7 +161,7 @@ func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
 		return false
 	}
 	a := attempt{e: e, item: item, caps: item.Caps, deliveries: item.Delivery().Attempt}
-	return a.fateOf(fate.Case{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue
+	return a.fateOf(fate.Failure{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue
 }
 
 // renew publishes the message to the subscription's own address and then acks it, which starts

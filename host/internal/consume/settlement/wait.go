@@ -316,7 +316,7 @@ func publishCopy(s *Settlement) (waits bool) {
 	var deadline time.Time
 	if r.step.Do == core.ActPublish {
 		deadline = time.Now().Add(w.timeout())
-	} else if s.fateOf(fate.Case{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue {
+	} else if s.fateOf(fate.Failure{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue {
 		w.redirectToSource()
 	}
 	w.task = s.e.o.Copies.NewTask(r.copy, deadline, w.onPublished)
@@ -331,7 +331,7 @@ func (w *copyWait) timeout() time.Duration {
 	if ack := stream.AckTimeout(s.caps); ack > 0 {
 		timeout = min(timeout, max(fate.UsableAckTimeout(ack)-time.Since(s.Delivery.Received), publish.MinTry))
 	}
-	if f := s.fateOf(fate.Case{Blame: fate.BlameDestination, Handled: true}); f.Urgent && f.Refuge == fate.WaitInJournal {
+	if f := s.fateOf(fate.Failure{Blame: fate.BlameDestination, Handled: true}); f.Urgent && f.Refuge == fate.WaitInJournal {
 		timeout = min(timeout, f.Patience) // after this time, the copy is parked in the journal
 	}
 	return timeout

@@ -211,7 +211,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	return t
 }
 
-// onPublished removes, parks or logs a record after its delayed publish, as core.Decide would.
+// onPublished removes, parks or logs a record after its delayed publish, as core.BuildPlan would.
 func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
 	o.Kept = saved && !o.Published()
