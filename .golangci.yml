@@ -48,12 +48,12 @@ linters:
             - {pkg: github.com/cloudevents, desc: "users would inherit it, so move the test to test/thirdparty"}
             - {pkg: github.com/nats-io/nats-server, desc: "users would inherit it, so use internal/testkit/natsbroker"}
         core:
-          files: ["**/core/*.go", "!$test"]
+          files: ["**/core/*.go", "**/internal/fate/*.go", "!$test"]
           list-mode: strict
           allow:
             - $gostd
             - github.com/longshore-go/longshore/core
-            - github.com/longshore-go/longshore/internal/fate
+            - github.com/longshore-go/longshore/internal/text/term
         plugins:
           files: ["**/plugins/**/*.go", "!$test"]
           list-mode: lax

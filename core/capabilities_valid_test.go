@@ -72,19 +72,3 @@ func TestCapabilitiesValid(t *testing.T) {
 		})
 	}
 }
-
-// The property tests use the function validSets as input, so a change to Valid must not silently shrink it.
-func TestNumberOfValidSets(t *testing.T) {
-	withDelay, without := 0, 0
-	for _, c := range validSets() {
-		if c.MaxDelay > 0 {
-			withDelay++
-		} else {
-			without++
-		}
-	}
-	// Of the sets without a MaxDelay, 1 has no acks, 22 have cumulative acks and 198 have single acks.
-	if without != 221 || withDelay != 66 {
-		t.Errorf("%d valid sets and %d with a limited delay, want 221 and 66", without, withDelay)
-	}
-}

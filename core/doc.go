@@ -1,28 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package core is the engine that decides what happens to each message, and defines
-// longshore's shared types. It needs no other module, does no I/O and starts no goroutines.
-//
-// # From capabilities to a plan
-//
-// Brokers differ in what they can do with a failed message. The engine gives a handler the
-// same retry policy on all of them, in three steps. The example runs them in order.
-//
-//  1. A transport declares the [Capabilities] of each subscription: whether it has acks and
-//     nacks, counts deliveries, and has an address that leads back to the subscription.
-//  2. At startup, [ChooseRoute] picks the retry route from the capabilities, the [Policy] and
-//     the journal. A nack asks the broker to redeliver the message. A copy is the message
-//     published again, with its attempt count in a header. A local retry waits in the host's
-//     journal. [Check] refuses a policy that no route can carry out.
-//  3. After each handler call, [BuildPlan] turns the [Outcome] into a [Plan], such as "publish a
-//     copy, then ack". The plan includes a fallback for each step that can fail. The host
-//     executes it with a [Cursor].
-//
-// [Explain] describes the same plans in words, [EndingOf] computes what a crash after each step can
-// lose or duplicate, and [Risks] lists the settings that can lose messages. The host chooses no
-// fallback outside a plan, so its behavior cannot drift from these descriptions.
-//
-// Package host makes all of these calls. Services and transports need not call any of them.
+// Package core defines the types that services, transports and the host share. It needs no
+// other module, does no I/O and starts no goroutines.
 //
 // # For services
 //
@@ -42,7 +21,3 @@
 // [Duration], and it reports invalid ones with a [Diagnostic]. See package
 // pluginapi.
 package core
-
-// The file route.go chooses the route, decide*.go build and step through plans, and check*.go
-// validate policies. The files explain*.go only describe plans and never affect them. The other
-// files define the shared types.

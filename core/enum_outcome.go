@@ -29,19 +29,6 @@ func (Cause) names() (string, []string) {
 }
 
 // String returns the name of v.
-func (v Void) String() string { return enumName(v) }
-
-// MarshalText returns the name of v.
-func (v Void) MarshalText() ([]byte, error) { return marshalEnum(v) }
-
-// UnmarshalText parses a name returned by String.
-func (v *Void) UnmarshalText(text []byte) error { return unmarshalEnum(v, text) }
-
-func (Void) names() (string, []string) {
-	return "void", []string{"live", "returns", "gone"}
-}
-
-// String returns the name of v.
 func (v VerdictKind) String() string { return enumName(v) }
 
 // MarshalText returns the name of v.

@@ -25,15 +25,8 @@ func TestEnumNames(t *testing.T) {
 	testEnumNames(t, core.HeaderMode(0), 4)
 	testEnumNames(t, core.OutcomeKind(0), int(core.OutcomeFailFast)+1)
 	testEnumNames(t, core.Cause(0), int(core.CauseReplyFailed)+1)
-	testEnumNames(t, core.Void(0), int(core.VoidGone)+1)
 	testEnumNames(t, core.VerdictKind(0), int(core.VerdictExtend)+1)
 	testEnumNames(t, core.FaultCode(0), int(core.FaultInternal)+1)
-	testEnumNames(t, core.RouteState(0), int(core.RouteRefused)+1)
-	testEnumNames(t, core.Act(0), int(core.ActRedeliver)+1)
-	testEnumNames(t, core.Target(0), int(core.TargetDead)+1)
-	testEnumNames(t, core.LogLevel(0), int(core.LevelError)+1)
-	testEnumNames(t, core.LogCode(0), int(core.LogProblem)+1)
-	testEnumNames(t, core.Result(0), int(core.ResultCut)+1)
 	testEnumNames(t, core.Party(0), int(core.PartyTargetBroker)+1)
 }
 
@@ -43,7 +36,7 @@ type anyEnum interface {
 	encoding.TextMarshaler
 }
 
-var enumNameRE = regexp.MustCompile(`^([a-z]+(-[a-z]+)*|L-[A-Z]+(-[A-Z]+)*)$`)
+var enumNameRE = regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
 
 func testEnumNames[E anyEnum](t *testing.T, _ E, n int) {
 	t.Helper()
@@ -76,9 +69,6 @@ func testEnumNames[E anyEnum](t *testing.T, _ E, n int) {
 func TestHeadersPrintAsText(t *testing.T) {
 	hs := core.Headers{{Name: "a", Value: []byte("1")}, {Name: "B", Value: []byte("x \"y\"\x00")}}
 	if got := fmt.Sprint(hs); got != `[a="1" B="x \"y\"\x00"]` {
-		t.Errorf("got %s", got)
-	}
-	if got := fmt.Sprint(core.NoteCap | core.NoteDelay); got != "cap|delay" {
 		t.Errorf("got %s", got)
 	}
 }

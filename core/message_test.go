@@ -200,3 +200,14 @@ func FuzzCount(f *testing.F) {
 		}
 	})
 }
+
+func TestCopyHeadersAllocateLittle(t *testing.T) {
+	h := headers("a", "1", "b", "2", core.CountHeader, "3")
+	into := make(core.Headers, 0, 8)
+	if n := testing.AllocsPerRun(100, func() {
+		count, _ := h.Count()
+		into = h.ForCopy(into[:0], count+1)
+	}); n > 1 {
+		t.Errorf("%v allocations, want at most one, for the count header", n)
+	}
+}

@@ -37,17 +37,6 @@ type Outcome struct {
 	After time.Duration // delay for OutcomeRetryAfter; 0 = immediately, with no minimum delay
 }
 
-// Void says whether a delivery became invalid while in flight, for example through
-// a lost connection.
-type Void uint8
-
-// The states of an in-flight delivery.
-const (
-	VoidLive    Void = iota // the delivery can still be settled
-	VoidReturns             // it can no longer be settled, and the source will redeliver it
-	VoidGone                // it can no longer be settled and will not be redelivered
-)
-
 // VerdictKind is the settlement operation that the host sends to a transport.
 type VerdictKind uint8
 

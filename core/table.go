@@ -41,7 +41,7 @@ type Profile struct {
 	Overview   Overview    `json:"overview"`
 	Guarantees []Guarantee `json:"guarantees"` // what a crash can lose or duplicate, for each [Party] that can crash and each [Stage] of a message
 
-	Route       RetryKind `json:"route"`        // how an ordinary handler error is retried; see [ChooseRoute]
+	Route       RetryKind `json:"route"`        // how an ordinary handler error is retried
 	RouteReason string    `json:"route_reason"` // why Route was chosen; the wording may change between releases
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -130,7 +131,7 @@ func (w *unmatchedWatch) warn(members []string, typeName string) {
 	if typeName != "" {
 		log = log.With("type", errtext.OneLine(typeName, errtext.Short))
 	}
-	log.Warn("no member of the JSON object matches a field, so the handler gets an empty value", "code", core.LogDecode.String(),
+	log.Warn("no member of the JSON object matches a field, so the handler gets an empty value", "code", fate.LogDecode.String(),
 		"members", errtext.OneLine(strings.Join(members[:min(len(members), maxLoggedMembers)], ", "), errtext.Short),
 		"fix", "if the value is in an envelope, decode a struct with a field for that member, such as Payload or Message; otherwise correct the json tags")
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -38,19 +39,19 @@ type routeKey struct {
 }
 
 type cachedRoute struct {
-	route core.Route
+	route fate.Route
 	err   error
 }
 
 // resolve returns the route to d. For an unusable destination it returns a refused
 // route and the reason.
-func (r *routeResolver) resolve(d core.Destination) (core.Route, error) {
-	return r.cache.get(routeKey{d, r.purpose}, func() (core.Route, bool, error) { return r.inspect(d) })
+func (r *routeResolver) resolve(d core.Destination) (fate.Route, error) {
+	return r.cache.get(routeKey{d, r.purpose}, func() (fate.Route, bool, error) { return r.inspect(d) })
 }
 
 // get returns a cached route. On a miss it calls lookUp, and stores the result if it is
 // cacheable.
-func (c *routeCache) get(d routeKey, lookUp func() (route core.Route, cacheable bool, err error)) (core.Route, error) {
+func (c *routeCache) get(d routeKey, lookUp func() (route fate.Route, cacheable bool, err error)) (fate.Route, error) {
 	c.mu.Lock()
 	known, ok := c.known[d]
 	c.mu.Unlock()
@@ -70,10 +71,10 @@ func (c *routeCache) get(d routeKey, lookUp func() (route core.Route, cacheable 
 }
 
 // inspect asks the destination's plugin for the route.
-func (r *routeResolver) inspect(to core.Destination) (route core.Route, cacheable bool, err error) {
+func (r *routeResolver) inspect(to core.Destination) (route fate.Route, cacheable bool, err error) {
 	a := r.sub.endpoint.run.byName[to.Endpoint]
 	if a == nil {
-		return core.Route{To: to, State: core.RouteRefused}, true, fmt.Errorf("the endpoint of %v is not attached", to)
+		return fate.Route{To: to, State: fate.RouteRefused}, true, fmt.Errorf("the endpoint of %v is not attached", to)
 	}
 	target := &transportpb.Target{Name: to.Name, Purpose: r.purpose}
 	if a == r.sub.endpoint && r.purpose == transportpb.Purpose_PURPOSE_RETRY {
@@ -88,11 +89,11 @@ func (r *routeResolver) inspect(to core.Destination) (route core.Route, cacheabl
 // waits until ctx is done or the start timeout expires. If the plugin does not answer,
 // the route gets the endpoint's widest capabilities, and is not cacheable. A publish on
 // such a route may still fail.
-func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb.Target) (route core.Route, cacheable bool, err error) {
-	route = core.Route{
+func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb.Target) (route fate.Route, cacheable bool, err error) {
+	route = fate.Route{
 		To:    core.Destination{Endpoint: a.config.name, Name: target.GetName()},
 		Caps:  convert.ToPublishing(a.spec.GetPublishing()),
-		State: core.RouteOpen, Restarts: a.restarts(),
+		State: fate.RouteOpen, Restarts: a.restarts(),
 	}
 	g := a.supervisor.Current()
 	if g == nil {
@@ -110,7 +111,7 @@ func (a *attachedEndpoint) inspectRoute(ctx context.Context, target *transportpb
 	t := r.GetDestinations()[0]
 	for _, f := range t.GetFindings() {
 		if !f.GetWarning() {
-			route.State = core.RouteRefused
+			route.State = fate.RouteRefused
 			return route, true, fmt.Errorf("%v: %s", route.To, f.GetMessage())
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -23,15 +24,15 @@ func newRetryFuncRoutes(s *servedSubscription) *retryFuncRoutes {
 
 // route calls the RetryToFunc and returns the route to its result. For an unusable
 // destination it returns a refused route and the reason.
-func (r *retryFuncRoutes) route(d *settlement.Delivery) (route core.Route, err error) {
+func (r *retryFuncRoutes) route(d *settlement.Delivery) (route fate.Route, err error) {
 	to, err := r.call(d)
 	if err != nil {
-		return core.Route{State: core.RouteRefused}, err
+		return fate.Route{State: fate.RouteRefused}, err
 	}
 	route, err = r.resolve(r.sub.resolve(to))
 	// Startup refuses such a destination for RetryTo, but cannot know what a function returns.
 	if err == nil && route.Caps.Headers == core.HeadersNone && r.sub.policy.Lossless {
-		route.State = core.RouteRefused
+		route.State = fate.RouteRefused
 		err = fmt.Errorf("%s does not support headers, which retries need for the attempt count; choose another destination", route.To)
 	}
 	return route, err

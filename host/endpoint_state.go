@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/consume/engine"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/process"
@@ -63,10 +64,10 @@ type servedSubscription struct {
 	group           *string  // the consumer group; nil if the plugin does not report groups
 	temporary       bool     // the subscription does not outlive the host; see pluginapi.RegistrationReport
 	sharedQueue     bool     // the source has no fan-out, so all readers share one queue
-	policy          core.Policy
-	declared        core.Declared
-	retryRoute      core.Route
-	deadLetterRoute core.Route
+	policy          fate.Policy
+	declared        fate.Declared
+	retryRoute      fate.Route
+	deadLetterRoute fate.Route
 	causeHeaders    bool
 
 	forwardOptions  []byte

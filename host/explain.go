@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Explain describes, for each subscription, what happens after each handler
@@ -49,7 +50,7 @@ func (h *Host) whilePrepared(ctx context.Context, f func(ctx context.Context, r 
 }
 
 func (s *servedSubscription) explain(found []Finding) core.Table {
-	t := core.Explain(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
+	t := fate.Explain(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
 	t.Endpoint, t.Subscription = s.endpoint.config.name, s.config.name
 	if s.rules().retryFunc != nil {
 		s.describeComputedRetries(&t)
@@ -99,7 +100,7 @@ func (s *ruleSet) describeShortestOutage() string {
 func (s *servedSubscription) describeComputedRetries(t *core.Table) {
 	unnamed := s.retryRoute
 	unnamed.To.Name = ""
-	for i, p := range core.Explain(s.policy, s.profiles, unnamed, s.deadLetterRoute, s.declared).Profiles {
+	for i, p := range fate.Explain(s.policy, s.profiles, unnamed, s.deadLetterRoute, s.declared).Profiles {
 		t.Profiles[i].Overview = p.Overview
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // Check returns the warnings that startup would log, followed by the risks: the ways in which
-// the configuration can lose messages or multiply retries. Risks come from [core.Risks] and
+// the configuration can lose messages or multiply retries. Risks come from the host and
 // from the transports, and have Finding.Risk set. "longshore doctor" prints them.
 //
 // Like [Host.Explain], Check starts the plugins but connects to nothing, and returns a
@@ -79,7 +80,7 @@ func (a *attachedEndpoint) risks(ctx context.Context) (found []Finding) {
 // planRisks returns the risks of the subscription's plans. If sourceExplained is set, it omits the
 // general warning about the source, because the transport has reported a more specific one.
 func (s *servedSubscription) planRisks(sourceExplained bool) (found []Finding) {
-	risks := core.Risks(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
+	risks := fate.Risks(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
 	if to := s.resolve(s.rules().retryTo); !to.IsZero() && len(s.endpoint.run.targetReport(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo()) == 0 {
 		risks = append(risks, core.Finding{
 			Option: "RetryTo", Message: fmt.Sprintf("no subscription on endpoint %s reads %s, so this service may never see its retries", to.Endpoint, to.Name),

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // maxQueuedHooks is the number of queued hook calls at which dispatch pauses. It absorbs
@@ -70,10 +71,10 @@ func (h *hooks) backpressure() time.Duration {
 }
 
 // needsMessage reports whether a hook may need the message of a delivery with this plan.
-func (h *hooks) needsMessage(result *settlement.HandlerResult, p *core.Plan) bool {
+func (h *hooks) needsMessage(result *settlement.HandlerResult, p *fate.Plan) bool {
 	switch result.Outcome.Kind {
 	case core.OutcomeLeave, core.OutcomeFailFast:
-		return p.Notes&core.NoteOverCap != 0
+		return p.Notes&fate.NoteOverCap != 0
 	case core.OutcomeAck:
 		return h.afterSettle != nil
 	}

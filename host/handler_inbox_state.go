@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/internal/base/loglimit"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // maxDisconnected limits the size of a disconnectCounts. Otherwise it would keep growing, because an
@@ -32,7 +32,7 @@ func (r inboxRunner) warn(ctx context.Context, log *loglimit.Limiter, text strin
 		return
 	}
 	if events := log.Allow(); events > 0 {
-		lograte.Log(r.served.endpoint.log.With("subscription", r.subscription.name), slog.LevelWarn, core.LogJournal, text, append(attrs, "since", events)...)
+		lograte.Log(r.served.endpoint.log.With("subscription", r.subscription.name), slog.LevelWarn, fate.LogJournal, text, append(attrs, "since", events)...)
 	}
 }
 

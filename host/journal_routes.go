@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -26,16 +26,16 @@ type storedRoutes struct {
 }
 
 // routeOf implements copies.Options.Route.
-func (s *storedRoutes) routeOf(record *copies.Record) core.Route {
+func (s *storedRoutes) routeOf(record *copies.Record) fate.Route {
 	key := routeKey{record.Destination(), transportpb.Purpose(record.Out.Purpose)}
 	a := s.byName[key.Endpoint]
 	if a == nil {
-		return core.Route{State: core.RouteRefused}
+		return fate.Route{State: fate.RouteRefused}
 	}
 	if t := s.targetReport(key.Destination, key.purpose); t != nil {
-		return s.annotateRoute(core.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen}, key.purpose)
+		return s.annotateRoute(fate.Route{To: key.Destination, Caps: convert.ToPublishing(t.GetPublishing()), State: fate.RouteOpen}, key.purpose)
 	}
-	route, _ := s.cache.get(key, func() (core.Route, bool, error) { return s.inspect(a, key) }) // on error, the route is marked as refused
+	route, _ := s.cache.get(key, func() (fate.Route, bool, error) { return s.inspect(a, key) }) // on error, the route is marked as refused
 	return s.annotateRoute(route, key.purpose)
 }
 
@@ -82,9 +82,9 @@ func (c *copyReader) Poll() (idle bool, passed uint64) {
 	}
 }
 
-func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Route, cacheable bool, err error) {
+func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route fate.Route, cacheable bool, err error) {
 	if time.Since(s.unansweredAt[key.Endpoint]) < storedRouteTimeout {
-		return core.Route{}, false, nil
+		return fate.Route{}, false, nil
 	}
 	ctx, cancel := context.WithTimeout(a.run.lifetime, storedRouteTimeout)
 	defer cancel()
@@ -98,5 +98,5 @@ func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route core.Ro
 		s.unansweredAt = make(map[string]time.Time)
 	}
 	s.unansweredAt[key.Endpoint] = time.Now()
-	return core.Route{}, false, nil
+	return fate.Route{}, false, nil
 }

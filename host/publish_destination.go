@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -39,7 +40,7 @@ func (a *attachedEndpoint) lookUpDestination(ctx context.Context, to core.Destin
 		return bindDestination(a, to, convert.ToPublishing(t.GetPublishing())), nil
 	}
 	answered := true
-	route, err := a.dynamicRoutes.get(routeKey{to, purpose}, func() (route core.Route, _ bool, err error) {
+	route, err := a.dynamicRoutes.get(routeKey{to, purpose}, func() (route fate.Route, _ bool, err error) {
 		route, answered, err = a.inspectRoute(ctx, &transportpb.Target{Name: to.Name, Purpose: purpose})
 		return route, answered, err
 	})

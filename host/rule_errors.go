@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // ErrorMatch selects errors for [OnError]. Create one with [Is], [As] or [When].
@@ -148,10 +149,10 @@ func (s *ruleSet) matchError(err error) (result settlement.HandlerResult, ok boo
 	return result, false, nil
 }
 
-func (s *ruleSet) errorClasses() []core.ErrorClass {
-	out := make([]core.ErrorClass, 0, len(s.errorRules))
+func (s *ruleSet) errorClasses() []fate.ErrorClass {
+	out := make([]fate.ErrorClass, 0, len(s.errorRules))
 	for i := range s.errorRules {
-		out = append(out, core.ErrorClass{Match: s.errorRules[i].description, Reaction: s.errorRules[i].reaction.declared()})
+		out = append(out, fate.ErrorClass{Match: s.errorRules[i].description, Reaction: s.errorRules[i].reaction.declared()})
 	}
 	return out
 }

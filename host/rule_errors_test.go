@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 var (
@@ -142,10 +143,10 @@ func TestErrorMatchesAreDescribedForExplain(t *testing.T) {
 		t.Errorf("When is %q", m)
 	}
 	classes[2].Match = "When"
-	want := []core.ErrorClass{
-		{Match: "Is(gone, other)", Reaction: core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetry}, Spent: true}},
-		{Match: "As(*net.OpError)", Reaction: core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}},
-		{Match: "When", Reaction: core.Reaction{Outcome: core.Outcome{Kind: core.OutcomeAck}}},
+	want := []fate.ErrorClass{
+		{Match: "Is(gone, other)", Reaction: fate.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetry}, Spent: true}},
+		{Match: "As(*net.OpError)", Reaction: fate.Reaction{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}}},
+		{Match: "When", Reaction: fate.Reaction{Outcome: core.Outcome{Kind: core.OutcomeAck}}},
 	}
 	if diff := cmp.Diff(want, classes); diff != "" {
 		t.Errorf("classes (-want +got):\n%s", diff)

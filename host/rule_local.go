@@ -4,7 +4,7 @@ package host
 
 type localRules struct {
 	local            bool
-	prefersLocal     bool // see core.Declared.PreferLocal
+	prefersLocal     bool // see fate.Declared.PreferLocal
 	keepOrder        bool
 	allowReordering  bool
 	holdOnDeadLetter bool // set by HoldOnDeadLetter

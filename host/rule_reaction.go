@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Reaction is the outcome to use for an error, a panic or an undecodable message.
@@ -66,8 +67,8 @@ func (r Reaction) handlerResult(cause core.Cause, err error) settlement.HandlerR
 }
 
 // declared converts r for Explain and the startup checks.
-func (r Reaction) declared() core.Reaction {
-	return core.Reaction{Outcome: r.outcome(core.CauseReturned), Spent: r == NeverRetry}
+func (r Reaction) declared() fate.Reaction {
+	return fate.Reaction{Outcome: r.outcome(core.CauseReturned), Spent: r == NeverRetry}
 }
 
 func (r Reaction) valid() bool { return r >= NeverRetry }

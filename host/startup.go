@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // start validates the configuration, connects the endpoints, opens the subscriptions
@@ -66,7 +67,7 @@ func startError(ctx context.Context, refused []Finding) error {
 }
 
 func (r *run) logWarning(f Finding) {
-	r.log.Warn("check: "+f.Message, "code", core.LogCheck.String(), "endpoint", f.Endpoint,
+	r.log.Warn("check: "+f.Message, "code", fate.LogCheck.String(), "endpoint", f.Endpoint,
 		"subscription", f.Subscription, "option", f.Option, "fix", f.Fix,
 		"place", strings.Join(f.Places, " and "))
 }
@@ -82,7 +83,7 @@ func (r *run) logStartup(found []Finding) {
 		log := s.endpoint.log.With("subscription", s.config.name)
 		if !s.policy.Empty() {
 			attrs := []any{
-				"code", core.LogDeclared.String(),
+				"code", fate.LogDeclared.String(),
 				"max_attempts", s.policy.MaxAttempts, "dead_letter", s.deadLetterRoute.To.String(), "applied_by", "host",
 			}
 			if s.policy.Elapsed {

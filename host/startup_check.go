@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -33,7 +34,7 @@ func (top *topology) check(known []Finding) []Finding {
 }
 
 // describeRules converts the subscription's rules to the types of package core, leaving out the routes.
-func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
+func (s *servedSubscription) describeRules() (fate.Policy, fate.Declared) {
 	rules := s.rules()
 	_, hasFloor := rules.given["Floor"]
 	floor := rules.floor
@@ -41,7 +42,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		floor = defaultFloor
 	}
 	_, hasLimit := rules.given["MaxAttempts"]
-	policy := core.Policy{
+	policy := fate.Policy{
 		MaxAttempts: rules.maxAttempts,
 		DeadLetter:  !rules.deadLetter.IsZero() || rules.storeDeadLetters,
 		RetryTo:     rules.redirectsRetries(),
@@ -49,7 +50,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		Elapsed:     rules.maxElapsed > 0,
 		Lossless:    s.isLossless(),
 	}
-	declared := core.Declared{
+	declared := fate.Declared{
 		Cap:            hasLimit,
 		RetryTo:        rules.redirectsRetries(),
 		DeadLetter:     policy.DeadLetter,
@@ -76,10 +77,10 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		StoreDeadLetters: rules.storeDeadLetters,
 	}
 	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {
-		declared.Undecodable = core.Reaction{} // mark the drop as the default, because an explicit AsDrop is not reported as a risk
+		declared.Undecodable = fate.Reaction{} // mark the drop as the default, because an explicit AsDrop is not reported as a risk
 	}
 	if !s.config.handler.nilHandler { // without a handler, nothing can snooze
-		declared.Snooze = core.SnoozeLimits{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
+		declared.Snooze = fate.SnoozeLimits{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
 	}
 	return policy, declared
 }
@@ -88,7 +89,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 // change once the plugin has reported the source's capabilities.
 func (s *servedSubscription) requestsLocalRetries() bool {
 	policy, declared := s.describeRules()
-	return core.ChooseRoute(policy, s.profiles, declared).Requested
+	return fate.ChooseRoute(policy, s.profiles, declared).Requested
 }
 
 // resolvePolicy derives s.policy, s.declared and the routes from the rules. It returns
@@ -97,7 +98,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 	rules := s.rules()
 	s.policy, s.declared = s.describeRules()
 	known := true
-	to := func(d core.Destination, p transportpb.Purpose) core.Route {
+	to := func(d core.Destination, p transportpb.Purpose) fate.Route {
 		route, ok := s.routeTo(d, p)
 		known = known && ok
 		return route
@@ -116,8 +117,8 @@ func (s *servedSubscription) resolvePolicy() bool {
 		if rules.replyOn != nil && s.endpoint.run.byName[rules.replyOn.name] != nil { // an unknown endpoint is already reported
 			on = s.endpoint.run.byName[rules.replyOn.name]
 		}
-		s.declared.Reply = core.Route{ // each request names its own reply destination
-			Caps: convert.ToPublishing(on.spec.GetPublishing()), State: core.RouteOpen, Restarts: on.restarts(), Own: on == s.endpoint,
+		s.declared.Reply = fate.Route{ // each request names its own reply destination
+			Caps: convert.ToPublishing(on.spec.GetPublishing()), State: fate.RouteOpen, Restarts: on.restarts(), Own: on == s.endpoint,
 		}
 		if !rules.replyTo.IsZero() {
 			s.declared.Reply = to(s.resolve(rules.replyTo), transportpb.Purpose_PURPOSE_REPLY)
@@ -131,7 +132,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 		s.deadLetterRoute = settlement.StoreRoute()
 	}
 
-	choice := core.ChooseRoute(s.policy, s.profiles, s.declared)
+	choice := fate.ChooseRoute(s.policy, s.profiles, s.declared)
 	s.policy.Local = choice.NoNacks
 	switch own := s.ownAddress(); {
 	case choice.NoCopies:
@@ -139,10 +140,10 @@ func (s *servedSubscription) resolvePolicy() bool {
 	case !rules.retryTo.IsZero():
 		s.retryRoute = to(s.resolve(rules.retryTo), transportpb.Purpose_PURPOSE_RETRY)
 	case rules.retryFunc != nil:
-		s.retryRoute = core.Route{
+		s.retryRoute = fate.Route{
 			To:    core.Destination{Endpoint: s.endpoint.config.name, Name: retryFuncPlaceholder},
 			Caps:  convert.ToPublishing(s.endpoint.spec.GetPublishing()),
-			State: core.RouteOpen, Restarts: s.endpoint.restarts(), Own: true,
+			State: fate.RouteOpen, Restarts: s.endpoint.restarts(), Own: true,
 		}
 	case !own.IsZero():
 		s.retryRoute = to(own, transportpb.Purpose_PURPOSE_RETRY)
@@ -153,14 +154,14 @@ func (s *servedSubscription) resolvePolicy() bool {
 
 // routeTo returns the route to d, or false if d was not inspected. The route is open
 // even if the plugin rejected d, so that the error is not reported twice.
-func (s *servedSubscription) routeTo(d core.Destination, p transportpb.Purpose) (core.Route, bool) {
+func (s *servedSubscription) routeTo(d core.Destination, p transportpb.Purpose) (fate.Route, bool) {
 	t := s.endpoint.run.targetReport(d, p)
 	if t == nil {
-		return core.Route{}, false
+		return fate.Route{}, false
 	}
 	a := s.endpoint.run.byName[d.Endpoint]
-	return core.Route{
-		To: d, Caps: convert.ToPublishing(t.GetPublishing()), State: core.RouteOpen,
+	return fate.Route{
+		To: d, Caps: convert.ToPublishing(t.GetPublishing()), State: fate.RouteOpen,
 		Restarts: a.restarts(), Own: a == s.endpoint,
 	}, true
 }
@@ -179,7 +180,7 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 	}
 	retry := s.retryRoute
 	if !retry.Local && !s.rules().redirectsRetries() && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Address != "" }) {
-		retry = core.Route{} // Inspect reported an address for copies, but the opened subscription has none
+		retry = fate.Route{} // Inspect reported an address for copies, but the opened subscription has none
 	}
 	var found []Finding
 	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles), s.lossFindings(profiles)) {
@@ -193,11 +194,11 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 	return found
 }
 
-func (s *servedSubscription) policyFindings(profiles []core.Capabilities, retry core.Route) (found []Finding) {
-	for _, c := range core.Check(s.policy, profiles, retry, s.deadLetterRoute, s.declared) {
+func (s *servedSubscription) policyFindings(profiles []core.Capabilities, retry fate.Route) (found []Finding) {
+	for _, c := range fate.Check(s.policy, profiles, retry, s.deadLetterRoute, s.declared) {
 		f := s.newFinding()
 		f.Option, f.Message, f.Fix, f.Warning = c.Option, c.Message, c.Fix, c.Warning
-		f.Risk = c.Warning && (c.Option == "MaxAttempts" || c.Option == "LocalRetries") // core.Risks reports these too
+		f.Risk = c.Warning && (c.Option == "MaxAttempts" || c.Option == "LocalRetries") // fate.Risks reports these too
 		found = append(found, f)
 	}
 	return found

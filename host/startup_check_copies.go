@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -13,9 +14,9 @@ import (
 // annotateRoute sets route.Drops if the destination can discard a confirmed message. It
 // also sets route.Returns if this host can detect the loss of a retry copy sent there.
 // Plans and the copy scheduler both read these fields.
-func (top *topology) annotateRoute(route core.Route, purpose transportpb.Purpose) core.Route {
+func (top *topology) annotateRoute(route fate.Route, purpose transportpb.Purpose) fate.Route {
 	a := top.byName[route.To.Endpoint]
-	if a == nil || route.State != core.RouteOpen || route.Local {
+	if a == nil || route.State != fate.RouteOpen || route.Local {
 		return route
 	}
 	// A broker that retains nothing can drop messages. Pipes and ZeroMQ queues also

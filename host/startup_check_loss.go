@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
@@ -79,15 +80,15 @@ func hasDeadLetterQueue(profiles []core.Capabilities) bool {
 
 // acksBeforeCopy reports whether a lossy retry after delay acks a message and keeps its only copy in memory.
 func (s *servedSubscription) acksBeforeCopy(source core.Capabilities, delay time.Duration) bool {
-	c := core.Case{
-		Source: source, Retry: s.retryRoute, Dead: s.deadLetterRoute, Attempt: core.Attempt{Native: 1}, Journal: s.declared.Journal,
+	c := fate.Case{
+		Source: source, Retry: s.retryRoute, Dead: s.deadLetterRoute, Attempt: fate.Attempt{Native: 1}, Journal: s.declared.Journal,
 		Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: delay},
 	}
 	policy := s.policy
 	policy.Lossless = false
-	var plan core.Plan
-	core.BuildPlan(&policy, &c, &plan)
-	return source.Ack != core.AckNone && plan.Notes&core.NoteWindow != 0
+	var plan fate.Plan
+	fate.BuildPlan(&policy, &c, &plan)
+	return source.Ack != core.AckNone && plan.Notes&fate.NoteWindow != 0
 }
 
 // longestDelay returns the longest configured retry delay and the rule that sets it.

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // auditLog records the changes and exports that clients request.
@@ -38,5 +38,5 @@ func (a auditLog) record(r *http.Request, action string, attrs []any, err error)
 	if user := userOf(r); user != "" {
 		request = append(request, "user", user)
 	}
-	lograte.Log(a.log, slog.LevelInfo, core.LogAdmin, "admin request", append(request, attrs...)...)
+	lograte.Log(a.log, slog.LevelInfo, fate.LogAdmin, "admin request", append(request, attrs...)...)
 }

@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fate decides what happens to a message that could not be finished: it is retried, it
-// waits without using an attempt, or it is given up. [Decide] is the only place that knows those
-// rules. core.BuildPlan turns a retry or a give-up into steps for the transport.
-//
-// The package is separate from core so that its names are not public API.
 package fate
 
 import "time"

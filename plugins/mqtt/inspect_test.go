@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt"
@@ -88,12 +89,12 @@ func TestInspectProfiles(t *testing.T) {
 	}
 }
 
-// A filter is not a topic that copies can be published to, so core.Check requires RetryTo.
+// A filter is not a topic that copies can be published to, so fate.Check requires RetryTo.
 func TestInspectFilterNeedsRetryDestination(t *testing.T) {
 	for row, o := range map[string]settings.SubscribeOptions{"filter": {Filter: true}, "shared filter": {Filter: true, Group: "g"}} {
 		got := configure(t, offlineSettings()).Inspect(usage(registration(t, "a/+", o))).Registrations[0]
-		for _, p := range []core.Policy{{}, {MaxAttempts: 3}} {
-			found := core.Check(p, got.Profiles, core.Route{}, core.Route{}, core.Declared{Cap: p.MaxAttempts > 0})
+		for _, p := range []fate.Policy{{}, {MaxAttempts: 3}} {
+			found := fate.Check(p, got.Profiles, fate.Route{}, fate.Route{}, fate.Declared{Cap: p.MaxAttempts > 0})
 			if len(found) == 0 || found[0].Warning || found[0].Option != "RetryTo" {
 				t.Errorf("%s, %+v: got %v", row, p, found)
 			}

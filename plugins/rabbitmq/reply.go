@@ -5,7 +5,6 @@ package rabbitmq
 import (
 	"encoding/json"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -23,7 +22,7 @@ func isReplyToTemporaryQueue(out *pluginapi.Outgoing) bool {
 // dropReply finishes a reply whose requester has gone. A refusal would make the host run the handler
 // again, or keep the reply in the outbox forever.
 func (s *session) dropReply(p *publication) {
-	s.log.Warn("reply dropped: the requester's temporary queue is gone", "code", core.LogReply.String(),
+	s.log.Warn("reply dropped: the requester's temporary queue is gone", "code", "L-REPLY",
 		"reply", p.key, "correlation_id", p.message.CorrelationId, "fix", "raise the requester's timeout, or reply sooner")
 	p.done(p.index, pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true})
 }

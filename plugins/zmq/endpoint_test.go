@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq"
@@ -141,8 +142,8 @@ func TestRetriesNeedADestinationWithoutOwnQueue(t *testing.T) {
 	for name, set := range map[string]settings.Settings{"dialed queue": queue, "dialed fan-out": fanout, "rpc": rpc} {
 		t.Run(name, func(t *testing.T) {
 			got := configure(t, set, nil).Inspect(pluginapi.Usage{Registrations: registrations("jobs")}).Registrations[0]
-			for _, p := range []core.Policy{{}, {MaxAttempts: 3}} {
-				found := core.Check(p, got.Profiles, core.Route{}, core.Route{}, core.Declared{Cap: p.MaxAttempts > 0})
+			for _, p := range []fate.Policy{{}, {MaxAttempts: 3}} {
+				found := fate.Check(p, got.Profiles, fate.Route{}, fate.Route{}, fate.Declared{Cap: p.MaxAttempts > 0})
 				if len(found) == 0 || found[0].Warning || found[0].Option != "RetryTo" {
 					t.Errorf("%+v: got %v", p, found)
 				}

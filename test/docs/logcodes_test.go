@@ -5,11 +5,12 @@ package docs_test
 import (
 	"math"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
@@ -21,9 +22,9 @@ func TestEveryLogCodeIsDocumented(t *testing.T) {
 		documented[m[1]] = true
 	}
 	defined := map[string]bool{}
-	for code := core.LogNone + 1; code < math.MaxUint8; code++ {
-		if name, err := code.MarshalText(); err == nil {
-			defined[string(name)] = true
+	for code := fate.LogNone + 1; code < math.MaxUint8; code++ {
+		if name := code.String(); strings.HasPrefix(name, "L-") {
+			defined[name] = true
 		}
 	}
 	if diff := cmp.Diff(documented, defined); diff != "" {

@@ -152,7 +152,7 @@ func TestHostLinksNoTestKit(t *testing.T) {
 }
 
 // Imports follow core <- pluginapi <- host <- cmd, and plugins import only pluginapi and core. Only two
-// packages import go-plugin. internal/fate is the only package below core.
+// packages import go-plugin. The engine, internal/fate, imports no more than core does.
 func TestImportsPointOneWay(t *testing.T) {
 	allowed := map[string][]string{
 		"core":      {"core"},
@@ -161,7 +161,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		"host":      {"core", "pluginapi", "host", "internal"},
 	}
 	alsoAllowed := map[string][]string{
-		"core": {"internal/fate"},
+		"core": {"internal/text/term"},
 		"plugins": {
 			"internal/base/backoff", "internal/base/gctune", "internal/base/loglimit", "internal/base/monitor",
 			"internal/client/deadpeer", "internal/client/pgclient", "internal/text/redact",
@@ -177,6 +177,9 @@ func TestImportsPointOneWay(t *testing.T) {
 			continue
 		}
 		top, _, _ := strings.Cut(inner, "/")
+		if inner == "internal/fate" {
+			top = "core"
+		}
 		for _, i := range imported {
 			// The faulty test plugins need go-plugin too.
 			user := pkg == module+"internal/plugin/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testkit/testplugin")
@@ -185,7 +188,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !slices.Contains(alsoAllowed[top], inner)) {
+			if may, ok := allowed[top]; ours && ok && !slices.Contains(may, to) && !slices.Contains(alsoAllowed[top], inner) {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 		}

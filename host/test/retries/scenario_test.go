@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -27,7 +28,7 @@ import (
 // scenario runs one row of the settlement table through a real host with an in-process transport.
 // It compares the transport's calls and the host's log with the row's expected steps.
 type scenario struct {
-	row    string // the row's ID in core/testdata/rows.tsv
+	row    string // the row's ID in internal/fate/testdata/rows.tsv
 	handle func(s *host.Subscription, ran func(payload string), rules ...host.Rule)
 	rules  []host.Rule
 	// Each payload starts with a digit, which is the message's number in the row.
@@ -67,7 +68,7 @@ func batches(max int, f func(ms []*host.Message[int]) []error) func(*host.Subscr
 // cell returns the expected steps of the row with this id.
 func cell(t *testing.T, id string) string {
 	t.Helper()
-	all, err := outcometable.Read("../../../core/testdata/rows.tsv")
+	all, err := outcometable.Read("../../../internal/fate/testdata/rows.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +208,7 @@ func (h lineHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	r.Attrs(look)
 	switch code {
-	case "", core.LogDeclared.String(), core.LogEnd.String(), core.LogCheck.String(), core.LogProblem.String():
+	case "", fate.LogDeclared.String(), fate.LogEnd.String(), fate.LogCheck.String(), fate.LogProblem.String():
 		return nil
 	}
 	h.x.add(key, fmt.Sprintf("%v(%s)", r.Level, code))

@@ -9,13 +9,13 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -78,7 +78,7 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 func (c *Config) openJournal(ctx context.Context, parts *Parts) (closeJournal func() error, _ error) {
 	if c.Journal.Postgres == "" {
 		if stored.IsAddress(c.Journal.Path) {
-			c.Log.Warn(stored.AddressWarning, "code", core.LogCheck.String(), "fix", stored.AddressFix)
+			c.Log.Warn(stored.AddressWarning, "code", fate.LogCheck.String(), "fix", stored.AddressFix)
 		}
 		j, err := journal.Open(c.Journal.Path)
 		c.Admin.JournalPath = c.Journal.Path
@@ -94,7 +94,7 @@ func (c *Config) openJournal(ctx context.Context, parts *Parts) (closeJournal fu
 	return func() error {
 		// A failed Close loses no messages, so it does not fail the shutdown.
 		if err := j.Close(); err != nil {
-			c.Log.Warn("cannot release this replica's claims; another replica will take them over", "code", core.LogJournal.String(), "error", err)
+			c.Log.Warn("cannot release this replica's claims; another replica will take them over", "code", fate.LogJournal.String(), "error", err)
 		}
 		return nil
 	}, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // DefaultPublishing returns the capabilities that a destination has unless a row
@@ -36,7 +37,7 @@ func Kinds() map[string]core.Capabilities {
 type source struct {
 	name     string
 	address  string // the row's name for the source's own address
-	planCase core.Case
+	planCase fate.Case
 }
 
 func (r Row) sources(label string) ([]source, error) {
@@ -77,7 +78,7 @@ func (r Row) kindSources(label string) ([]source, error) {
 		if !ok {
 			return nil, fmt.Errorf("unknown kind %q", n)
 		}
-		s := source{name: n, address: "own", planCase: core.Case{Source: caps, Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+		s := source{name: n, address: "own", planCase: fate.Case{Source: caps, Retry: fate.Route{State: fate.RouteOpen, Caps: DefaultPublishing()}}}
 		for _, w := range rest {
 			if err := s.applyCondition(w, label); err != nil {
 				return nil, err
@@ -121,8 +122,8 @@ func (s *source) applyCondition(w, label string) error {
 	case w == "own read by this process alone":
 		s.planCase.Retry.Caps.Retains = core.RetainProcess
 	case w == "its plugin dies while the handler runs":
-		s.planCase.Void = map[string]core.Void{"returns": core.VoidReturns, "does not return": core.VoidGone}[label]
-		if s.planCase.Void == core.VoidLive {
+		s.planCase.Void = map[string]fate.Void{"returns": fate.VoidReturns, "does not return": fate.VoidGone}[label]
+		if s.planCase.Void == fate.VoidLive {
 			return fmt.Errorf("label %q says nothing of the delivery", label)
 		}
 	case strings.HasPrefix(w, "batch of "), strings.HasSuffix(w, " undecodable"):
@@ -152,7 +153,7 @@ var stepConditions = map[string]bool{
 // acklessSources returns the source for a ZeroMQ, file or pipe row. These transports
 // have no acks, which is kind U in [Kinds].
 func (r Row) acklessSources(hasAddress bool) ([]source, error) {
-	s := source{name: "U", address: "own", planCase: core.Case{Source: Kinds()["U"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+	s := source{name: "U", address: "own", planCase: fate.Case{Source: Kinds()["U"], Retry: fate.Route{State: fate.RouteOpen, Caps: DefaultPublishing()}}}
 	if !hasAddress {
 		s.planCase.Source.Address = ""
 	}
@@ -182,7 +183,7 @@ func (r Row) mqttSources(label string) ([]source, error) {
 		b, err := zero.mqttSources(label)
 		return append(a, b...), err
 	}
-	s := source{name: "M", address: "own", planCase: core.Case{Source: Kinds()["M"], Retry: core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}}}
+	s := source{name: "M", address: "own", planCase: fate.Case{Source: Kinds()["M"], Retry: fate.Route{State: fate.RouteOpen, Caps: DefaultPublishing()}}}
 	s.planCase.Source.Unsettled = core.UnsettledLost
 	if strings.Contains(r.Source, "session kept") {
 		s.planCase.Source.Unsettled = core.UnsettledOnResume
@@ -200,11 +201,11 @@ func (r Row) mqttSources(label string) ([]source, error) {
 	}
 	switch label {
 	case "session kept", "session resumes":
-		s.planCase.Void = core.VoidReturns
+		s.planCase.Void = fate.VoidReturns
 	case "new session":
-		s.planCase.Void = core.VoidGone
+		s.planCase.Void = fate.VoidGone
 	case "else":
-		s.planCase.Void = core.VoidGone
+		s.planCase.Void = fate.VoidGone
 	}
 	return []source{s}, nil
 }
@@ -221,9 +222,9 @@ func (r Row) pulsarSources() ([]source, error) {
 		}
 		caps.MaxDelay, caps.MaxHold, caps.Unsettled = d, d, core.UnsettledOnTimeout
 	}
-	shared := source{name: "Shared", planCase: core.Case{Source: caps}}
+	shared := source{name: "Shared", planCase: fate.Case{Source: caps}}
 	caps.Counts = core.CountNone
-	exclusive := source{name: "Exclusive", planCase: core.Case{Source: caps}}
+	exclusive := source{name: "Exclusive", planCase: fate.Case{Source: caps}}
 	switch {
 	case strings.Contains(r.Source, "any type"):
 		return []source{shared, exclusive}, nil

@@ -9,7 +9,7 @@ const (
 )
 
 // ExcludedRows returns the rows that package core cannot test, as a map from row id to
-// reason. Every other row either has trials or expects core.Check to report a finding.
+// reason. Every other row either has trials or expects fate.Check to report a finding.
 func ExcludedRows() map[string]string {
 	return map[string]string{
 		"S-GEN-63": byHost + "a rule given twice",

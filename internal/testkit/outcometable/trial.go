@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Delay is the retry delay that rows write as "d", as in "retry_after d".
@@ -19,9 +20,9 @@ const Delay = 7 * time.Second
 // plan.
 type Trial struct {
 	Name    string // the label, source, declaration, outcome and attempt, joined into one string
-	Policy  core.Policy
-	Case    core.Case
-	Names   core.Names   // the row's names for the destinations
+	Policy  fate.Policy
+	Case    fate.Case
+	Names   fate.Names   // the row's names for the destinations
 	Headers core.Headers // the received retry count header, if the row gives one
 	Want    string       // the expected plan's steps, without those in hostSteps
 }
@@ -90,16 +91,16 @@ func splitSteps(text string) []string {
 
 // Results returns the result of each expected step, parsed from a suffix such as
 // =FAILED.
-func (t *Trial) Results() []core.Result {
-	words := map[string]core.Result{
-		"": core.ResultDone, "FAILED": core.ResultFailed, "TRANSIENT": core.ResultTransient,
-		"REFUSED": core.ResultRefused, "UNKNOWN": core.ResultUnknown, "CUT": core.ResultCut,
-		"STALE": core.ResultStaleGone,
+func (t *Trial) Results() []fate.Result {
+	words := map[string]fate.Result{
+		"": fate.ResultDone, "FAILED": fate.ResultFailed, "TRANSIENT": fate.ResultTransient,
+		"REFUSED": fate.ResultRefused, "UNKNOWN": fate.ResultUnknown, "CUT": fate.ResultCut,
+		"STALE": fate.ResultStaleGone,
 	}
 	if strings.HasPrefix(t.Name, "returns") {
-		words["STALE"] = core.ResultStaleReturns
+		words["STALE"] = fate.ResultStaleReturns
 	}
-	var out []core.Result
+	var out []fate.Result
 	for _, s := range strings.Split(t.Want, "; ") {
 		_, word, _ := strings.Cut(s, "=")
 		out = append(out, words[word])
@@ -158,21 +159,21 @@ func (r Row) Trials() ([]Trial, error) {
 
 func newTrial(p alternative, s source, d declaration, o rowOutcome, a attempt) Trial {
 	c := s.planCase
-	t := Trial{Policy: d.policy, Headers: d.headers, Names: core.Names{Retry: s.address, Dead: d.deadLetter}}
+	t := Trial{Policy: d.policy, Headers: d.headers, Names: fate.Names{Retry: s.address, Dead: d.deadLetter}}
 	if d.retryTo != "" {
-		c.Retry.State = core.RouteOpen
+		c.Retry.State = fate.RouteOpen
 		t.Names.Retry = d.retryTo
 	} else if c.Source.Address != "" {
-		c.Retry.State = core.RouteOpen
+		c.Retry.State = fate.RouteOpen
 	} else {
-		c.Retry = core.Route{}
+		c.Retry = fate.Route{}
 	}
 	if d.refused {
-		c.Retry.State = core.RouteRefused
+		c.Retry.State = fate.RouteRefused
 	}
-	c.Dead = core.Route{}
+	c.Dead = fate.Route{}
 	if d.policy.DeadLetter {
-		c.Dead = core.Route{State: core.RouteOpen, Caps: DefaultPublishing()}
+		c.Dead = fate.Route{State: fate.RouteOpen, Caps: DefaultPublishing()}
 	}
 	c.Outcome = o.outcome
 	if d.backoff > 0 && c.Outcome.Kind == core.OutcomeRetry {
@@ -181,7 +182,7 @@ func newTrial(p alternative, s source, d declaration, o rowOutcome, a attempt) T
 	copies, _ := d.headers.Count()
 	switch {
 	case c.Source.Counts == core.CountNative:
-		c.Attempt = core.Attempt{Native: uint32(a.number), Copies: copies}
+		c.Attempt = fate.Attempt{Native: uint32(a.number), Copies: copies}
 	case len(d.headers) > 0:
 		c.Attempt.Copies = copies
 	case a.number > 0:
@@ -201,14 +202,14 @@ func newTrial(p alternative, s source, d declaration, o rowOutcome, a attempt) T
 }
 
 func formatDelay(d time.Duration) string {
-	s := core.Step{Do: core.ActHold, Delay: d}.Text(core.Names{})
+	s := fate.Step{Do: fate.ActHold, Delay: d}.Text(fate.Names{})
 	return strings.TrimSuffix(strings.TrimPrefix(s, "HOLD("), ")")
 }
 
 // declaration is a parsed declaration cell, which gives the subscription's policy.
 type declaration struct {
 	name       string
-	policy     core.Policy
+	policy     fate.Policy
 	retryTo    string // the RetryTo destination, or "fn" if a function computes it
 	deadLetter string
 	backoff    time.Duration
@@ -233,8 +234,8 @@ func (r Row) declarations(label string) ([]declaration, error) {
 		}
 		return []declaration{
 			{name: "-"},
-			{name: "cap 5", policy: core.Policy{MaxAttempts: 5}},
-			{name: "cap 5, dl q", policy: core.Policy{MaxAttempts: 5, DeadLetter: true}, deadLetter: "q"},
+			{name: "cap 5", policy: fate.Policy{MaxAttempts: 5}},
+			{name: "cap 5, dl q", policy: fate.Policy{MaxAttempts: 5, DeadLetter: true}, deadLetter: "q"},
 		}[:n], nil
 	}
 	d := declaration{name: main}
@@ -320,7 +321,7 @@ func (r Row) attempts(label string) ([]attempt, error) {
 	}
 	switch label {
 	case "no identity":
-		return []attempt{{name: label, number: 1, minDelay: core.Floor(2)}}, nil
+		return []attempt{{name: label, number: 1, minDelay: fate.Floor(2)}}, nil
 	case "again":
 		return redeliveries(r, 2), nil
 	}
@@ -346,7 +347,7 @@ func (r Row) attempts(label string) ([]attempt, error) {
 func redeliveries(r Row, k int) []attempt {
 	var out []attempt
 	for ; k <= 9; k++ {
-		a := attempt{name: fmt.Sprint("return ", k), number: uint64(k), minDelay: core.Floor(uint32(k))}
+		a := attempt{name: fmt.Sprint("return ", k), number: uint64(k), minDelay: fate.Floor(uint32(k))}
 		if r.Table == "2.1" || r.Attempt == "0" {
 			a.number = 1 // the source does not count redeliveries
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/text/term"
@@ -136,7 +136,7 @@ func (a *App) conform(cmd *cobra.Command, run *suiteRun) error {
 	if cmd.Flags().Changed("log-level") {
 		run.options.Logger = log
 	}
-	run.options.Warn = func(message, fix string) { log.Warn(message, "code", core.LogCheck.String(), "fix", fix) }
+	run.options.Warn = func(message, fix string) { log.Warn(message, "code", fate.LogCheck.String(), "fix", fix) }
 	ctx, caught, release := catchSignals(cmd.Context(), log)
 	defer release()
 	ctx, stop := context.WithCancel(ctx)

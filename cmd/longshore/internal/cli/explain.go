@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -71,7 +72,7 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	defer release()
 	h, findings := service.Build(f, service.Options{Logger: log, Host: []host.Option{f.Journal.Storage().Unopened()}, Environ: a.Environ})
 	for _, fd := range findings { // only warn, because these findings do not affect the tables
-		log.Warn(service.FormatFinding(f, fd), "code", core.LogCheck.String())
+		log.Warn(service.FormatFinding(f, fd), "code", fate.LogCheck.String())
 	}
 	if output != "markdown" { // Markdown output gets committed, so it must not depend on this machine
 		ctx = serve.WithMemoryLimits(ctx, log)

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -109,7 +110,7 @@ func (a *App) shellClient(cmd *cobra.Command, f *shellFlags, args []string, mode
 			return nil, err
 		}
 		for _, warning := range t.File.Warnings() {
-			log.Warn(warning, "code", core.LogCheck.String())
+			log.Warn(warning, "code", fate.LogCheck.String())
 		}
 	}
 	client, err := shell.New(cmd.Context(), t, log)

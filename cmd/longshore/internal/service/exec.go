@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
@@ -44,7 +45,7 @@ func newExecHandler(f *config.File, r config.Route, o Options, failures failureP
 		return nil, err
 	}
 	if err := c.CheckLineEndings(); err != nil {
-		c.Logger.Warn(err.Error(), "code", core.LogCheck.String())
+		c.Logger.Warn(err.Error(), "code", fate.LogCheck.String())
 	}
 	e := &execHandler{run: c.Run, config: r.Exec, exitOutcomes: exitOutcomes(f, r), failures: failures, tracer: o.Tracer}
 	if r.Exec.Persistent {

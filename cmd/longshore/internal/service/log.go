@@ -6,7 +6,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // yamlNameHandler rewrites logged findings to use the service file's field names.
@@ -17,7 +17,7 @@ type yamlNameHandler struct{ slog.Handler }
 func (h yamlNameHandler) Handle(ctx context.Context, r slog.Record) error {
 	finding, option := false, ""
 	r.Attrs(func(a slog.Attr) bool {
-		finding = finding || a.Key == "code" && a.Value.String() == core.LogCheck.String()
+		finding = finding || a.Key == "code" && a.Value.String() == fate.LogCheck.String()
 		if a.Key == "option" {
 			option = fieldForOption(a.Value.String())
 		}

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
@@ -48,7 +48,7 @@ type Options struct {
 // command.
 func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	for _, warning := range f.Warnings() {
-		o.Logger.Warn(warning, "code", core.LogCheck.String())
+		o.Logger.Warn(warning, "code", fate.LogCheck.String())
 	}
 	opts := append(slices.Clone(o.Host), LockOption(f), host.WithLogger(slog.New(yamlNameHandler{o.Logger.Handler()})))
 	if o.Tracer != nil {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // quietHandler drops the warnings about a missing retry policy and about messages left
@@ -17,10 +17,10 @@ type quietHandler struct{ slog.Handler }
 func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
 	kept := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	for a := range r.Attrs {
-		if a.Equal(slog.String("option", "MaxAttempts")) || a.Equal(slog.String("code", core.LogUnsettled.String())) {
+		if a.Equal(slog.String("option", "MaxAttempts")) || a.Equal(slog.String("code", fate.LogUnsettled.String())) {
 			return nil
 		}
-		if a.Equal(slog.String("code", core.LogProblem.String())) { // drop these too, because a client has no problem list to consult
+		if a.Equal(slog.String("code", fate.LogProblem.String())) { // drop these too, because a client has no problem list to consult
 			return nil
 		}
 		if a.Key != "place" {

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/move"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // membership registers a host as a replica, and acts on what its heartbeats find. A nil
@@ -72,7 +72,7 @@ func (m *membership) onHeartbeat(current *shared.View) {
 	m.applyContact(current)
 	m.sources.OnHeartbeat(current)
 	if !first && current.Lease.Owner != m.previous.Lease.Owner {
-		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
+		lograte.Log(m.log, slog.LevelWarn, fate.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
 			"fix", "check for long pauses of the process or the network")
 	}
 	if current.Err == nil {
@@ -124,7 +124,7 @@ func (m *membership) logDepartures(current *shared.View) {
 
 func (m *membership) logOverlooked(current *shared.View) {
 	if current.Overlooked > 0 {
-		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "outbox messages were found behind the relay's position, and may arrive after newer ones",
+		lograte.Log(m.log, slog.LevelWarn, fate.LogJournal, "outbox messages were found behind the relay's position, and may arrive after newer ones",
 			"messages", current.Overlooked, "fix", "let PostgreSQL assign their IDs")
 	}
 }
@@ -133,6 +133,6 @@ func (m *membership) logOverlooked(current *shared.View) {
 func (m *membership) logShortage(current *shared.View) {
 	if current.Shortage != nil && time.Since(m.shortageAt) >= time.Minute {
 		m.shortageAt = time.Now()
-		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "inbox handlers wait for database connections", "error", current.Shortage)
+		lograte.Log(m.log, slog.LevelWarn, fate.LogJournal, "inbox handlers wait for database connections", "error", current.Shortage)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/ratelimit"
 	"github.com/longshore-go/longshore/host/internal/store/relay"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Options configure a Runtime.
@@ -37,7 +38,7 @@ type Options struct {
 	// Memory, if set, limits the replays and the relay.
 	Memory *budget.Budget
 	// Route and Reader look up a stored copy's destination and its reader; see copies.Options.
-	Route  func(*copies.Record) core.Route
+	Route  func(*copies.Record) fate.Route
 	Reader func(*copies.Record) copies.Reader
 	// Retention is how long dead letters are kept, or 0 for no limit.
 	Retention time.Duration

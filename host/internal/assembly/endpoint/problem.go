@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // problem is why a subscription cannot receive although its plugin is running.
@@ -41,7 +41,7 @@ func (sub *Subscription) setUnopened(old *problem, cause error) {
 		p.since = old.since
 	}
 	sub.unopened.CompareAndSwap(old, p)
-	sub.supervisor.o.Log.Warn("subscription could not be opened", "subscription", sub.name(), "code", core.LogStream.String(), "error", cause)
+	sub.supervisor.o.Log.Warn("subscription could not be opened", "subscription", sub.name(), "code", fate.LogStream.String(), "error", cause)
 }
 
 // setProblem records the plugin's reason, or a recovery if it is empty. It logs when a problem begins and ends.
@@ -51,7 +51,7 @@ func (sub *Subscription) setProblem(reason string) {
 	switch {
 	case old == nil && reason != "":
 		sub.problem.Store(&problem{reason, time.Now()})
-		o.Log.Warn("subscription is down", "subscription", sub.name(), "code", core.LogStream.String(), "reason", reason)
+		o.Log.Warn("subscription is down", "subscription", sub.name(), "code", fate.LogStream.String(), "reason", reason)
 	case old == nil:
 	case reason != "": // the problem continues; keep the newest reason
 		sub.problem.Store(&problem{reason, old.since})

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/engine"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -74,7 +75,7 @@ func (s *Supervisor) ReopenFailed() {
 		}
 		if state.Fault.Transient {
 			s.o.Log.Warn("subscription failed; reopening it", "subscription", sub.name(),
-				"code", core.LogStream.String(), "error", state.Fault)
+				"code", fate.LogStream.String(), "error", state.Fault)
 			s.o.Host.Goroutines.Go(sub.keepReopening)
 			continue
 		}

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/internal/base/loglimit"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const summaryInterval = time.Minute
@@ -22,13 +22,13 @@ const summaryInterval = time.Minute
 type Limiter struct {
 	log   *slog.Logger
 	clock *clock.Clock
-	code  core.LogCode
+	code  fate.LogCode
 	limit loglimit.Limiter
 	alarm clock.Alarm
 }
 
 // NewLimiter returns a Limiter for lines with the given code. It allows burst lines per second.
-func NewLimiter(log *slog.Logger, c *clock.Clock, code core.LogCode, burst int) *Limiter {
+func NewLimiter(log *slog.Logger, c *clock.Clock, code fate.LogCode, burst int) *Limiter {
 	l := &Limiter{log: log, clock: c, code: code, limit: loglimit.Limiter{Lines: burst}}
 	l.alarm.Fire = l.limit.Flush
 	return l
@@ -60,7 +60,7 @@ func (l *Limiter) Flush() {
 type Once struct {
 	log   *slog.Logger
 	clock *clock.Clock
-	code  core.LogCode
+	code  fate.LogCode
 	text  string
 	attr  slog.Attr
 	alarm clock.Alarm
@@ -70,7 +70,7 @@ type Once struct {
 }
 
 // NewOnce returns a Once for the given line.
-func NewOnce(log *slog.Logger, c *clock.Clock, code core.LogCode, text string, attr slog.Attr) *Once {
+func NewOnce(log *slog.Logger, c *clock.Clock, code fate.LogCode, text string, attr slog.Attr) *Once {
 	o := &Once{log: log, clock: c, code: code, text: text, attr: attr}
 	o.alarm.Fire = o.Flush
 	return o
@@ -105,7 +105,7 @@ func (o *Once) Flush() {
 }
 
 // Log logs a line with a code, without any limit.
-func Log(log *slog.Logger, level slog.Level, code core.LogCode, text string, attrs ...any) {
+func Log(log *slog.Logger, level slog.Level, code fate.LogCode, text string, attrs ...any) {
 	if ctx := context.Background(); log.Enabled(ctx, level) {
 		log.Log(ctx, level, text, append([]any{"code", code.String()}, attrs...)...)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // orphanGrace is how long a name must stay orphaned before it is logged, except at startup. A new replica
@@ -57,5 +58,5 @@ func (l *Orphans) warn(at core.Destination, count int) {
 	if at.Name != "" {
 		attrs = append(attrs, "subscription", at.Name)
 	}
-	Log(l.log, slog.LevelWarn, core.LogJournal, l.text, append(attrs, "count", count, "fix", l.fix)...)
+	Log(l.log, slog.LevelWarn, fate.LogJournal, l.text, append(attrs, "count", count, "fix", l.fix)...)
 }

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Batch describes a handler that takes several deliveries per call. Its functions
@@ -229,7 +229,7 @@ func (w *worker) handleBatch() {
 
 // LogWrongLength logs that a batch handler did not return one result for each message.
 func LogWrongLength(log *slog.Logger, expected, returned int) {
-	lograte.Log(log, slog.LevelError, core.LogLength,
+	lograte.Log(log, slog.LevelError, fate.LogLength,
 		"batch handler returned the wrong number of results; messages without one are retried and extra results are ignored",
 		"expected", expected, "returned", returned)
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
@@ -282,6 +281,6 @@ func (d *Dispatcher) windowFull() stall.Blockage {
 func (d *Dispatcher) warnIfFull() {
 	if full := d.windowFull(); full.Reason != "" && time.Since(d.fullLogged) >= time.Minute {
 		d.fullLogged = time.Now()
-		d.mu.After(func() { lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogFull, full.String()) })
+		d.mu.After(func() { lograte.Log(d.executor.Sender.Log, slog.LevelWarn, fate.LogFull, full.String()) })
 	}
 }

@@ -301,7 +301,7 @@ func (d *Dispatcher) logSlow(c runningCall) {
 		if d.c.Batch != nil {
 			attrs = append(attrs, "count", c.messages)
 		}
-		lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogSlow, "handler is still running", attrs...)
+		lograte.Log(d.executor.Sender.Log, slog.LevelWarn, fate.LogSlow, "handler is still running", attrs...)
 	})
 }
 

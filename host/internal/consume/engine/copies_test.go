@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -89,7 +90,7 @@ func TestDeliveryUnknownAttempt(t *testing.T) {
 		b := newFixture(t, exclusive, func(d *settlement.Delivery) settlement.HandlerResult {
 			number = d.Number
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
-		}, func(s *setup) { s.o.RetryTo = core.Route{} })
+		}, func(s *setup) { s.o.RetryTo = fate.Route{} })
 		b.p.deliver(message("1"))
 		synctest.Wait()
 		if number != 0 {
@@ -164,16 +165,16 @@ func TestDeadLetterHeaders(t *testing.T) {
 func TestComputedRetryDestination(t *testing.T) {
 	tests := map[string]struct {
 		attempt string
-		fn      func(d *settlement.Delivery) (core.Route, error)
+		fn      func(d *settlement.Delivery) (fate.Route, error)
 		want    string
 		sent    []string
 		calls   int
 	}{
-		"open": {"0", func(d *settlement.Delivery) (core.Route, error) { return open(d.Message.Name+".again", stored), nil },
+		"open": {"0", func(d *settlement.Delivery) (fate.Route, error) { return open(d.Message.Name+".again", stored), nil },
 			"PUBLISH(own,1); ACK", []string{"own.again"}, 1},
-		"refused": {"0", func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("topic is empty") },
+		"refused": {"0", func(*settlement.Delivery) (fate.Route, error) { return fate.Route{}, errors.New("topic is empty") },
 			"WARN(L-REF); REJECT", nil, 1},
-		"not called at the attempt limit": {"1", func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("not asked") },
+		"not called at the attempt limit": {"1", func(*settlement.Delivery) (fate.Route, error) { return fate.Route{}, errors.New("not asked") },
 			"WARN(L-CAP-DL); PUBLISH(q,2); ACK", []string{"q"}, 0},
 	}
 	for name, tt := range tests {
@@ -181,10 +182,10 @@ func TestComputedRetryDestination(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				calls := 0
 				b := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
-					s.o.Policy = core.Policy{MaxAttempts: 2, DeadLetter: true, RetryTo: true}
+					s.o.Policy = fate.Policy{MaxAttempts: 2, DeadLetter: true, RetryTo: true}
 					s.o.Dead = open("q", stored)
-					s.o.RetryTo = core.Route{}
-					s.o.RetryFunc = func(d *settlement.Delivery) (core.Route, error) { calls++; return tt.fn(d) }
+					s.o.RetryTo = fate.Route{}
+					s.o.RetryFunc = func(d *settlement.Delivery) (fate.Route, error) { calls++; return tt.fn(d) }
 				}, observe)
 				b.p.deliver(message("x", core.CountHeader, tt.attempt))
 				synctest.Wait()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -55,7 +56,7 @@ func TestUnpublishableMessageStaysUnackedOnACumulativeSource(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					var recovered atomic.Bool
 					b := newFixture(t, outcometable.Kinds()["K"], returning(retryNow()), func(s *setup) {
-						s.o.Policy = core.Policy{MaxAttempts: attempts, DeadLetter: true}
+						s.o.Policy = fate.Policy{MaxAttempts: attempts, DeadLetter: true}
 						s.o.Dead = s.o.RetryTo
 						s.plugin = func(p *plugin) {
 							p.receipt = func(*frame.Outgoing, int) (frame.Receipt, bool) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -70,7 +71,7 @@ func (b *fixture) tally(o *Options) {
 		}
 	}
 	if o.Keep == nil {
-		o.Keep = func(*settlement.HandlerResult, *core.Plan) bool { return true }
+		o.Keep = func(*settlement.HandlerResult, *fate.Plan) bool { return true }
 	}
 }
 
@@ -208,7 +209,7 @@ func TestFinishedIncludesTheMessageOnlyIfKeepReturnsTrue(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
 					s.o.Policy.MaxAttempts = 3
-					s.o.Keep = func(_ *settlement.HandlerResult, p *core.Plan) bool { return kept && p.Steps[0].To == core.TargetRetry }
+					s.o.Keep = func(_ *settlement.HandlerResult, p *fate.Plan) bool { return kept && p.Steps[0].To == fate.TargetRetry }
 				}, observe)
 				m := message("payload", "x-a", "1")
 				m.Scope, m.Identity, m.Position = "s", []byte("i"), []byte("p")

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -39,19 +40,19 @@ var (
 	stored = outcometable.DefaultPublishing()
 )
 
-func open(name string, caps core.Publishing) core.Route {
-	return core.Route{To: core.Destination{Endpoint: "in", Name: name}, Caps: caps, State: core.RouteOpen, Own: true}
+func open(name string, caps core.Publishing) fate.Route {
+	return fate.Route{To: core.Destination{Endpoint: "in", Name: name}, Caps: caps, State: fate.RouteOpen, Own: true}
 }
 
 // observed is a settlement plan, with the steps that the host executed.
 type observed struct {
-	c     core.Case
-	plan  core.Plan
-	trace []core.Done
+	c     fate.Case
+	plan  fate.Plan
+	trace []fate.Done
 }
 
 func (o observed) String() string {
-	return core.Path(o.trace).Text(core.Names{Retry: "own", Dead: "q"})
+	return fate.Path(o.trace).Text(fate.Names{Retry: "own", Dead: "q"})
 }
 
 // fixture is a consumer on a scripted plugin. Its endpoint "in" also receives the retry copies.
@@ -139,11 +140,11 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	if s.journal != nil {
 		s.waiting.Store = copies.NewWriteThrough(s.journal, log)
 	}
-	s.waiting.Route = func(*copies.Record) core.Route { return s.o.RetryTo }
+	s.waiting.Route = func(*copies.Record) fate.Route { return s.o.RetryTo }
 	b.waiting = copies.New(s.waiting)
 	s.o.Copies = b.waiting
 	if s.observed {
-		s.o.Observe = func(c *core.Case, p *core.Plan, trace []core.Done) {
+		s.o.Observe = func(c *fate.Case, p *fate.Plan, trace []fate.Done) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.plans = append(b.plans, observed{*c, *p, trace})

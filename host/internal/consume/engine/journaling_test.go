@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -86,15 +87,15 @@ func TestStoredCopiesArePublishedAfterARestart(t *testing.T) {
 	process.Retains = core.RetainProcess
 	tests := map[string]struct {
 		to    core.Publishing
-		state core.RouteState
+		state fate.RouteState
 		fails bool
 		calls []string
 		sent  []string
 	}{
-		"kept by its transport":   {stored, core.RouteOpen, false, []string{"forget row1", "forget row2", "forget row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
-		"read by this process":    {process, core.RouteOpen, false, nil, []string{"0s one", "1m0s two", "2m0s three"}},
-		"refused permanently":     {stored, core.RouteOpen, true, []string{"park row1", "park row2", "park row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
-		"no destination any more": {stored, core.RouteRefused, false, []string{"park row1", "park row2", "park row3"}, nil},
+		"kept by its transport":   {stored, fate.RouteOpen, false, []string{"forget row1", "forget row2", "forget row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
+		"read by this process":    {process, fate.RouteOpen, false, nil, []string{"0s one", "1m0s two", "2m0s three"}},
+		"refused permanently":     {stored, fate.RouteOpen, true, []string{"park row1", "park row2", "park row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
+		"no destination any more": {stored, fate.RouteRefused, false, []string{"park row1", "park row2", "park row3"}, nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

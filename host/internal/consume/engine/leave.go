@@ -5,8 +5,8 @@ package engine
 import (
 	"log/slog"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // SetCutOff tells the consumer whether this replica has lost a journal that other replicas may still
@@ -27,14 +27,14 @@ func (c *Consumer) SetCutOff(cutOff bool) {
 		}
 		c.left = true
 		c.mu.After(func() {
-			lograte.Log(log, slog.LevelWarn, core.LogJournal, "subscription gives way to other replicas",
+			lograte.Log(log, slog.LevelWarn, fate.LogJournal, "subscription gives way to other replicas",
 				"reason", fault.Message, "fix", "check the database, and this replica's connection to it")
 		})
 	case !cutOff && c.left:
 		c.left = false
 		c.mu.Notify()
 		c.mu.After(func() {
-			lograte.Log(log, slog.LevelInfo, core.LogJournal, "journal is stable; the subscription resumes")
+			lograte.Log(log, slog.LevelInfo, fate.LogJournal, "journal is stable; the subscription resumes")
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -24,7 +25,7 @@ const minTrials = 500
 // Each row of the settlement table runs on a real consumer, with each step succeeding or failing as the row
 // specifies. The executed steps must match both the row and the steps that the plan predicts.
 func TestExecutorFollowsTheSettlementTable(t *testing.T) {
-	all, err := outcometable.Read("../../../../core/testdata/rows.tsv")
+	all, err := outcometable.Read("../../../../internal/fate/testdata/rows.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,9 +58,9 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	want := strings.ReplaceAll(x.Want, "REQUEUE(7s)=CUT", "REQUEUE(7s)") // shutdown interrupts only the delay; the requeue is still sent
 	steps := parse(x)
 	j := newJournal()
-	j.failStore, j.failPark = steps.fails(core.ActStore), steps.fails(core.ActPark)
+	j.failStore, j.failPark = steps.fails(fate.ActStore), steps.fails(fate.ActPark)
 	b := newFixture(t, c.Source, func(*settlement.Delivery) settlement.HandlerResult {
-		if c.Void != core.VoidLive {
+		if c.Void != fate.VoidLive {
 			time.Sleep(time.Second)
 		}
 		result := settlement.HandlerResult{Outcome: c.Outcome}
@@ -72,8 +73,8 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 		s.o.RetryTo, s.o.Dead = c.Retry, c.Dead
 		s.o.RetryTo.To = core.Destination{Endpoint: "in", Name: x.Names.Retry}
 		s.o.Dead.To = core.Destination{Endpoint: "in", Name: x.Names.Dead}
-		if c.Retry.State == core.RouteRefused {
-			s.o.RetryFunc = func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("no topic") }
+		if c.Retry.State == fate.RouteRefused {
+			s.o.RetryFunc = func(*settlement.Delivery) (fate.Route, error) { return fate.Route{}, errors.New("no topic") }
 		}
 		if c.Journal {
 			s.journal = j
@@ -95,7 +96,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	}
 	synctest.Wait()
 	earlier := 0 // redeliver until the minimum retry delay has grown to the one that the row expects
-	for ; c.Attempt.Native == 0 && core.Floor(uint32(earlier)+1) < c.Floor; earlier++ {
+	for ; c.Attempt.Native == 0 && fate.Floor(uint32(earlier)+1) < c.Floor; earlier++ {
 		b.p.deliver(m)
 		time.Sleep(2 * time.Second)
 	}
@@ -105,8 +106,8 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	synctest.Wait()
 	b.p.deliver(m)
 	synctest.Wait()
-	if c.Void != core.VoidLive {
-		b.p.void(&transportpb.Void{All: true, Returns: c.Void == core.VoidReturns})
+	if c.Void != fate.VoidLive {
+		b.p.void(&transportpb.Void{All: true, Returns: c.Void == fate.VoidReturns})
 	}
 	if strings.Contains(want, "=CUT") {
 		time.Sleep(time.Second)
@@ -123,7 +124,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	if len(got) != 1 {
 		t.Fatalf("%d plans were carried out: %v", len(got), got)
 	}
-	if diff := cmp.Diff(want, core.Path(got[0].trace).Text(x.Names)); diff != "" {
+	if diff := cmp.Diff(want, fate.Path(got[0].trace).Text(x.Names)); diff != "" {
 		t.Error(diff)
 	}
 	checkPrinted(t, got[0])
@@ -135,19 +136,19 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 
 // scripted holds the results that a row of the settlement table prescribes for each action.
 type scripted struct {
-	results map[core.Act][]core.Result
+	results map[fate.Act][]fate.Result
 	returns bool
 }
 
 // parse extracts the results that the plugin and the journal must return in a trial.
 func parse(x outcometable.Trial) scripted {
-	s := scripted{results: make(map[core.Act][]core.Result), returns: strings.HasPrefix(x.Name, "returns")}
+	s := scripted{results: make(map[fate.Act][]fate.Result), returns: strings.HasPrefix(x.Name, "returns")}
 	results := x.Results()
 	for i, text := range strings.Split(x.Want, "; ") {
 		word, _, _ := strings.Cut(text, "(")
 		word, _, _ = strings.Cut(word, "=")
-		action, ok := map[string]core.Act{
-			"PUBLISH": core.ActPublish, "ACK": core.ActAck, "STORE": core.ActStore, "PARK": core.ActPark,
+		action, ok := map[string]fate.Act{
+			"PUBLISH": fate.ActPublish, "ACK": fate.ActAck, "STORE": fate.ActStore, "PARK": fate.ActPark,
 		}[strings.SplitN(word, "+", 2)[0]]
 		if ok {
 			s.results[action] = append(s.results[action], results[i])
@@ -157,36 +158,36 @@ func parse(x outcometable.Trial) scripted {
 }
 
 // fails reports whether the action fails.
-func (s scripted) fails(a core.Act) bool {
-	return len(s.results[a]) > 0 && s.results[a][0] == core.ResultFailed
+func (s scripted) fails(a fate.Act) bool {
+	return len(s.results[a]) > 0 && s.results[a][0] == fate.ResultFailed
 }
 
 // script makes the plugin return the scripted results.
 func (s scripted) script(p *plugin) {
 	p.receipt = func(_ *frame.Outgoing, n int) (frame.Receipt, bool) {
-		r := core.ResultDone
-		if all := s.results[core.ActPublish]; len(all) > 0 {
+		r := fate.ResultDone
+		if all := s.results[fate.ActPublish]; len(all) > 0 {
 			r = all[min(n, len(all))-1]
 		}
 		switch r {
-		case core.ResultTransient:
+		case fate.ResultTransient:
 			return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "no route", Transient: true}}, true
-		case core.ResultRefused:
+		case fate.ResultRefused:
 			return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "no rights"}}, true
-		case core.ResultUnknown:
+		case fate.ResultUnknown:
 			return frame.Receipt{Status: frame.ReceiptUnknown}, true
 		default:
 			return frame.Receipt{Status: frame.ReceiptConfirmed}, true
 		}
 	}
 	p.answer = func(v frame.VerdictRun) (frame.SettleStatus, *core.Fault) {
-		if v.Kind != core.VerdictAck || len(s.results[core.ActAck]) == 0 {
+		if v.Kind != core.VerdictAck || len(s.results[fate.ActAck]) == 0 {
 			return frame.SettleDone, nil
 		}
-		switch s.results[core.ActAck][0] {
-		case core.ResultFailed:
+		switch s.results[fate.ActAck][0] {
+		case fate.ResultFailed:
 			return frame.SettleFailed, &core.Fault{Message: "connection lost"}
-		case core.ResultStaleReturns, core.ResultStaleGone:
+		case fate.ResultStaleReturns, fate.ResultStaleGone:
 			p.down <- frame.SubscribeResponse{Void: &transportpb.Void{All: true, Returns: s.returns}}
 			return frame.SettleStale, nil
 		default:
@@ -199,14 +200,14 @@ func (s scripted) script(p *plugin) {
 func checkPrinted(t *testing.T, o observed) {
 	t.Helper()
 	i := 0
-	printed := o.plan.Path(func(core.Step) core.Result {
+	printed := o.plan.Path(func(fate.Step) fate.Result {
 		i++
 		if i > len(o.trace) {
-			return core.ResultDone
+			return fate.ResultDone
 		}
 		return o.trace[i-1].Result
 	}, nil)
-	if diff := cmp.Diff(printed.Text(core.Names{}), core.Path(o.trace).Text(core.Names{})); diff != "" {
+	if diff := cmp.Diff(printed.Text(fate.Names{}), fate.Path(o.trace).Text(fate.Names{})); diff != "" {
 		t.Errorf("predicted and executed steps differ: %s", diff)
 	}
 }
@@ -217,18 +218,18 @@ func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
 	var verdicts, published, lines int
 	for _, d := range o.trace {
 		switch d.Step.Do {
-		case core.ActAck, core.ActRequeue, core.ActReject, core.ActRelease, core.ActKeep:
+		case fate.ActAck, fate.ActRequeue, fate.ActReject, fate.ActRelease, fate.ActKeep:
 			verdicts++
-		case core.ActPublish, core.ActPublishLater:
-			if d.Result == core.ResultDone {
+		case fate.ActPublish, fate.ActPublishLater:
+			if d.Result == fate.ResultDone {
 				published++
 			}
-		case core.ActLog:
+		case fate.ActLog:
 			lines++
 		default:
 		}
 	}
-	if n := len(o.trace); n > 0 && o.trace[n-1].Step.Do == core.ActKeep && o.c.Source.Unsettled == core.UnsettledLost {
+	if n := len(o.trace); n > 0 && o.trace[n-1].Step.Do == fate.ActKeep && o.c.Source.Unsettled == core.UnsettledLost {
 		lines++ // expect one more log record, because shutdown loses this message
 	}
 	if got := len(b.p.kinds()); got != verdicts {
@@ -249,7 +250,7 @@ func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
 	if got := len(b.logs.lines("")) - besides; got != lines {
 		t.Errorf("%d lines, the trace has %d: %v", got, lines, b.logs.lines(""))
 	}
-	text := core.Path(o.trace).Text(core.Names{})
+	text := fate.Path(o.trace).Text(fate.Names{})
 	if kept, _ := j.counts(); kept > 0 && !strings.Contains(text, "FORGET") && !strings.Contains(text, "=CUT") {
 		t.Errorf("%d rows are left: %v", kept, j.calls)
 	}

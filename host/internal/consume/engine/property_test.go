@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -28,7 +29,7 @@ import (
 // storm configures one run of a consumer under random failures.
 type storm struct {
 	kind     string
-	policy   core.Policy
+	policy   fate.Policy
 	journal  bool
 	process  bool
 	observed bool
@@ -53,7 +54,7 @@ func TestEveryDeliveryEndsOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := storm{
 			kind: rapid.SampledFrom([]string{"A", "B", "C", "D", "K", "M", "T", "U"}).Draw(rt, "kind"),
-			policy: core.Policy{
+			policy: fate.Policy{
 				MaxAttempts: rapid.SampledFrom([]uint32{0, 1, 3}).Draw(rt, "cap"),
 				DeadLetter:  rapid.Bool().Draw(rt, "dead letter"),
 			},

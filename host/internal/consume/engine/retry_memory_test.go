@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -134,7 +135,7 @@ func TestDelayedCopyMemoryEstimate(t *testing.T) {
 		t.Skip("it measures memory")
 	}
 	told := func(*settlement.Finished) {}
-	keep := func(*settlement.HandlerResult, *core.Plan) bool { return true }
+	keep := func(*settlement.HandlerResult, *fate.Plan) bool { return true }
 	n := 0
 	tests := map[string]struct {
 		o      settlement.Options
@@ -144,7 +145,7 @@ func TestDelayedCopyMemoryEstimate(t *testing.T) {
 		"plain":       {result: settlement.HandlerResult{}, sizes: []int{0, 100, 1000, 4000, 5000, 100_000}},
 		"with a hook": {o: settlement.Options{Finished: told}, result: settlement.HandlerResult{Err: context.Canceled, Stack: strings.Repeat("s", 2000)}, sizes: []int{100}},
 		"kept":        {o: settlement.Options{Finished: told, Keep: keep}, sizes: []int{100, 1000, 100_000}},
-		"own targets": {o: settlement.Options{Policy: core.Policy{RetryTo: true}}, sizes: []int{100}},
+		"own targets": {o: settlement.Options{Policy: fate.Policy{RetryTo: true}}, sizes: []int{100}},
 	}
 	for name, tt := range tests {
 		for _, size := range tt.sizes {
@@ -157,7 +158,7 @@ func TestDelayedCopyMemoryEstimate(t *testing.T) {
 					return result
 				}
 				if o.Policy.RetryTo {
-					o.RetryFunc = func(*settlement.Delivery) (core.Route, error) {
+					o.RetryFunc = func(*settlement.Delivery) (fate.Route, error) {
 						n++
 						return open(fmt.Sprint("topic", n), stored), nil
 					}

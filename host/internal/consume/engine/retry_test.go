@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -92,7 +93,7 @@ func TestDelayedCopiesHaveAByteLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Minute)), func(s *setup) {
 			s.waiting.Bytes = 100_000
-			s.o.Keep = func(*settlement.HandlerResult, *core.Plan) bool { return false }
+			s.o.Keep = func(*settlement.HandlerResult, *fate.Plan) bool { return false }
 		}, observe)
 		for range 3 {
 			b.p.deliver(message(strings.Repeat("x", 60_000)))

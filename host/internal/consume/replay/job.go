@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -115,11 +116,11 @@ func (j *job) run() {
 	case j.Starts >= maxCrashes:
 		j.stop(fmt.Sprintf("the service crashed %d times without finishing a message: inspect the oldest pending dead letters", j.Starts))
 	default:
-		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
+		lograte.Log(j.log, slog.LevelInfo, fate.LogReplay, "replaying dead letters", "count", j.Pending)
 		j.Starts++ // j.deliver stores this count before any message runs, which is how crashes are detected
 		j.deliver()
 		j.Starts, j.waiting = 0, nil // waiting letters stay pending
-		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
+		lograte.Log(j.log, slog.LevelInfo, fate.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
 	}
 	for !j.record() {
 		if !j.sleep(pollInterval) {
@@ -307,7 +308,7 @@ func (j *job) apply(m *message) {
 }
 
 func (j *job) stop(reason string) {
-	lograte.Log(j.log, slog.LevelWarn, core.LogReplay, "replay stopped", "reason", reason)
+	lograte.Log(j.log, slog.LevelWarn, fate.LogReplay, "replay stopped", "reason", reason)
 	j.State, j.unrecorded.Stop = dlq.ReplayStopped, reason
 	j.cancel()
 }

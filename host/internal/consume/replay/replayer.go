@@ -25,6 +25,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -188,7 +189,7 @@ func (r *Replayer) expire() {
 		if !r.succeeded(err) || n == 0 {
 			return
 		}
-		lograte.Log(r.Log, slog.LevelWarn, core.LogExpired, "deleted dead letters that are older than the retention", "count", n, "retention", r.Retention)
+		lograte.Log(r.Log, slog.LevelWarn, fate.LogExpired, "deleted dead letters that are older than the retention", "count", n, "retention", r.Retention)
 	}
 }
 
@@ -196,7 +197,7 @@ func (r *Replayer) expire() {
 func (r *Replayer) succeeded(err error) bool {
 	if err != nil && !errors.Is(err, context.Canceled) {
 		r.errorLog.Do(func() {
-			lograte.Log(r.Log, slog.LevelError, core.LogJournal, "dead-letter store failed; replays and retention wait until it works", "error", err)
+			lograte.Log(r.Log, slog.LevelError, fate.LogJournal, "dead-letter store failed; replays and retention wait until it works", "error", err)
 		})
 	}
 	return err == nil

@@ -77,7 +77,7 @@ func (a *attempt) read() {
 
 // countsOf returns an item's attempt counts, as the source, the count header and earlier local attempts give them.
 // badHeader means that the header is not a number.
-func countsOf(item *stream.Item) (counts core.Attempt, badHeader bool) {
+func countsOf(item *stream.Item) (counts fate.Attempt, badHeader bool) {
 	in, past := item.Delivery(), item.Past
 	counts.Copies, badHeader = in.Message.Headers.Count()
 	switch native := item.Caps.Counts == core.CountNative; {
@@ -92,7 +92,7 @@ func countsOf(item *stream.Item) (counts core.Attempt, badHeader bool) {
 }
 
 // count sets the attempt number in Delivery and in c, which must already have the source and the routes.
-func (a *attempt) count(c *core.Case) {
+func (a *attempt) count(c *fate.Case) {
 	e, d := a.e, &a.Delivery
 	var badHeader bool
 	d.Attempt, badHeader = countsOf(a.item)
@@ -110,7 +110,7 @@ func (a *attempt) count(c *core.Case) {
 		a.correctCount()
 	}
 	c.Attempt = d.Attempt
-	d.Number = d.Attempt.Number(c.Source, c.Retry.State != core.RouteNone)
+	d.Number = d.Attempt.Number(c.Source, c.Retry.State != fate.RouteNone)
 	d.Last = e.rules.IsLast(d.Number)
 	if badHeader {
 		e.log.badCount(d)
@@ -203,7 +203,7 @@ func (a *attempt) replayed() bool { return a.item.Origin == stream.FromDeadLette
 
 // leaving reports whether the host is shutting down, or the broker has taken the message back.
 func (a *attempt) leaving() bool {
-	return a.e.Phase() >= Draining || a.item.Void() == core.VoidReturns
+	return a.e.Phase() >= Draining || a.item.Void() == fate.VoidReturns
 }
 
 // recycleItem gives the item back to the stream. The lock is held.
@@ -247,7 +247,7 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 		leave, err = watch.Enter(a.e.running)
 	}
 	// The waits can be long, so the message may belong to another replica by now.
-	run = (err == nil || !a.item.Returns()) && a.item.Void() != core.VoidReturns && !a.takenOver()
+	run = (err == nil || !a.item.Returns()) && a.item.Void() != fate.VoidReturns && !a.takenOver()
 	if run && suspect && err == nil {
 		a.mark = watch.Mark(a.Delivery.ID(), crashes)
 		run = !a.takenOver()
@@ -348,7 +348,7 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 		c = cause.describe(c)
 	case r.Snooze:
 		c.Blame = fate.BlameNobody
-	case a.item.Void() == core.VoidReturns: // the broker has already taken the message back
+	case a.item.Void() == fate.VoidReturns: // the broker has already taken the message back
 		return fate.Fate{}, cause
 	case a.admission == overLimit:
 		c.Probe = false

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package settlement carries out what happens to a message after its handler. It asks fate.Decide
-// whether a failed message is retried, waits or is given up, has core.BuildPlan make a plan, and runs
+// whether a failed message is retried, waits or is given up, has fate.BuildPlan make a plan, and runs
 // the steps: verdicts, copies, journal writes and log lines.
 //
 // A Settlement starts on a worker. At the first step that has to wait it detaches from
@@ -41,11 +41,11 @@ import (
 
 // Options describe how one subscription settles its deliveries.
 type Options struct {
-	Policy core.Policy
+	Policy fate.Policy
 	// RetryTo is where copies go. RetryFunc, if set, computes that per delivery.
-	RetryTo   core.Route
-	RetryFunc func(d *Delivery) (core.Route, error)
-	Dead      core.Route
+	RetryTo   fate.Route
+	RetryFunc func(d *Delivery) (fate.Route, error)
+	Dead      fate.Route
 	// Causes adds the failure headers to dead letters even if that needs an envelope.
 	Causes bool
 	// Collect, if set, means that the deliveries are dead letters of the given subscription. If it is the
@@ -91,11 +91,11 @@ type Options struct {
 	// that is when its copy is published, parked or lost.
 	Finished func(f *Finished)
 	// Keep reports whether Finished needs a copy of the message.
-	Keep func(r *HandlerResult, p *core.Plan) bool
+	Keep func(r *HandlerResult, p *fate.Plan) bool
 	// Failed is called for the first plan that stops the host.
 	Failed func(err error)
 	// Observe shows tests each plan and the steps that ran.
-	Observe func(c *core.Case, p *core.Plan, trace []core.Done)
+	Observe func(c *fate.Case, p *fate.Plan, trace []fate.Done)
 }
 
 // Env is the subscription that an Executor works for.

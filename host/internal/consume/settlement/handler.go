@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -21,7 +22,7 @@ import (
 // until the handler returns.
 type Delivery struct {
 	Message     core.Message // the message, without core.JournalHeader
-	Attempt     core.Attempt
+	Attempt     fate.Attempt
 	Number      uint64 // the attempt number, from 1; 0 if unknown
 	Last        bool   // this attempt reaches the attempt limit
 	Scope       string

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // An unlimited requeue is immediate the first time. After that it waits, so that a
@@ -37,11 +38,11 @@ type history struct {
 	warned        sync.Once
 }
 
-// minDelay returns the minimum retry delay (core.Case.Floor) of a delivery, and counts its redelivery.
-func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
+// minDelay returns the minimum retry delay (fate.Case.Floor) of a delivery, and counts its redelivery.
+func (h *history) minDelay(d *Delivery, c *fate.Case) time.Duration {
 	p := &h.o.Policy
 	if h.o.NoFloor || p.MaxAttempts > 0 || p.Backoff || c.Outcome.Kind != core.OutcomeRetry ||
-		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != core.VoidLive) {
+		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != fate.VoidLive) {
 		return 0
 	}
 	returns := uint32(2) // with no count or identity, assume that the message was redelivered before
@@ -64,8 +65,8 @@ func (h *history) countReturn(d *Delivery, c *decision) {
 	case !h.o.Policy.Backoff, c.Outcome.Kind != core.OutcomeRetryAfter, c.Source.Counts == core.CountNative:
 		h.returns.forget(d.Identity)
 	default:
-		i := slices.IndexFunc(c.plan.Steps[:], func(s core.Step) bool { return s.Do != core.ActLog && s.Do != core.ActHold })
-		if c.plan.Steps[i].Do == core.ActRequeue {
+		i := slices.IndexFunc(c.plan.Steps[:], func(s fate.Step) bool { return s.Do != fate.ActLog && s.Do != fate.ActHold })
+		if c.plan.Steps[i].Do == fate.ActRequeue {
 			h.returns.update(d.Identity, increment)
 		}
 	}
@@ -101,7 +102,7 @@ func (h *history) elapsed(d *Delivery, past *stream.Past) time.Duration {
 
 // noteOutcome remembers a message's first failure, and forgets it once the message is done. It
 // returns the time of the first failure, which may be this one.
-func (h *history) noteOutcome(d *Delivery, c *core.Case, past *stream.Past) time.Time {
+func (h *history) noteOutcome(d *Delivery, c *fate.Case, past *stream.Past) time.Time {
 	if h.o.MaxElapsed <= 0 {
 		return time.Time{}
 	}
@@ -121,12 +122,12 @@ func (h *history) noteOutcome(d *Delivery, c *core.Case, past *stream.Past) time
 	return first
 }
 
-func (h *history) noteFirstFailure(d *Delivery, c *core.Case, at time.Time) {
+func (h *history) noteFirstFailure(d *Delivery, c *fate.Case, at time.Time) {
 	if len(d.Identity) > 0 {
 		h.firstFailures.update(d.Identity, func(time.Time) time.Time { return at })
 	} else if c.Source.Counts == core.CountNative {
 		h.warned.Do(func() {
-			lograte.Log(h.log, slog.LevelWarn, core.LogCheck, "MaxElapsed has no effect: this transport does not identify redelivered messages",
+			lograte.Log(h.log, slog.LevelWarn, fate.LogCheck, "MaxElapsed has no effect: this transport does not identify redelivered messages",
 				"option", "MaxElapsed", "fix", "declare MaxAttempts as well", "place", h.o.MaxElapsedAt)
 		})
 	}

@@ -29,12 +29,12 @@ type logger struct {
 func newLogger(o *copies.Sender, c *clock.Clock) logger {
 	l := logger{
 		sender:      o,
-		unsupported: lograte.NewLimiter(o.Log, c, core.LogUnsettled, 1),
-		unconfirmed: lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
-		schemas:     lograte.NewLimiter(o.Log, c, core.LogCopy, 1),
+		unsupported: lograte.NewLimiter(o.Log, c, fate.LogUnsettled, 1),
+		unconfirmed: lograte.NewLimiter(o.Log, c, fate.LogCopy, 1),
+		schemas:     lograte.NewLimiter(o.Log, c, fate.LogCopy, 1),
 	}
 	for kind := range l.noAcks {
-		l.noAcks[kind] = lograte.NewOnce(o.Log, c, core.LogUnsettled,
+		l.noAcks[kind] = lograte.NewOnce(o.Log, c, fate.LogUnsettled,
 			"this transport has no acks, so none are sent; this is expected", slog.String("outcome", core.OutcomeKind(kind).String()))
 	}
 	return l
@@ -57,7 +57,7 @@ func (l *logger) droppedSchema(d *Delivery, to core.Destination) {
 }
 
 func (l *logger) badCount(d *Delivery) {
-	lograte.Log(l.sender.Log, slog.LevelWarn, core.LogCount, "retry count header is not a number; using 0",
+	lograte.Log(l.sender.Log, slog.LevelWarn, fate.LogCount, "retry count header is not a number; using 0",
 		"attempt", d.Number, "value", strings.Clone(errtext.Truncate(d.Message.Headers.Value(core.CountHeader), errtext.Short)))
 }
 
@@ -72,25 +72,25 @@ func (l *logger) identify(d *Delivery) {
 // step writes the log record of the run's current step.
 func (l *logger) step(d *Delivery, c *decision, r *run) {
 	switch step := r.step; {
-	case step.Code == core.LogUnsettled && step.Level == core.LevelWarnOnce:
+	case step.Code == fate.LogUnsettled && step.Level == fate.LevelWarnOnce:
 		l.noAcks[c.Outcome.Kind].Count()
-	case step.Code == core.LogUnsettled && c.Outcome.Kind == core.OutcomeRetry && c.Source.Requeue == core.RequeueNone && r.copy == nil && r.fault == nil:
+	case step.Code == fate.LogUnsettled && c.Outcome.Kind == core.OutcomeRetry && c.Source.Requeue == core.RequeueNone && r.copy == nil && r.fault == nil:
 		l.unsupported.Warn("message is not retried: this transport cannot requeue messages",
 			"attempt", d.Number, "outcome", outcomeName(&r.result), "error", "", "fix", "set MaxAttempts (max_attempts) to retry with republished copies")
-	case step.Code == core.LogUnsettled:
+	case step.Code == fate.LogUnsettled:
 		l.unsupported.Warn("the transport could not carry out the handler's result",
 			"attempt", d.Number, "outcome", outcomeName(&r.result), "error", errtext.Fault(r.fault))
-	case step.Code == core.LogPanic && r.result.PanicLogged:
-	case step.Level == core.LevelInfo:
+	case step.Code == fate.LogPanic && r.result.PanicLogged:
+	case step.Level == fate.LevelInfo:
 		l.line(slog.LevelInfo, step.Code, d, c, r)
-	case step.Level == core.LevelError:
+	case step.Level == fate.LevelError:
 		l.line(slog.LevelError, step.Code, d, c, r)
 	default:
 		l.line(slog.LevelWarn, step.Code, d, c, r)
 	}
 }
 
-func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decision, r *run) {
+func (l *logger) line(level slog.Level, code fate.LogCode, d *Delivery, c *decision, r *run) {
 	if !l.sender.Log.Enabled(context.Background(), level) {
 		return
 	}
@@ -114,59 +114,59 @@ func (l *logger) line(level slog.Level, code core.LogCode, d *Delivery, c *decis
 }
 
 // describe returns the message and the attributes of a log code.
-func describe(code core.LogCode, c *decision, r *run) (string, []any) {
+func describe(code fate.LogCode, c *decision, r *run) (string, []any) {
 	h := &r.result
 	failedCopy := func() []any { return []any{"destination", c.route().To.String(), "error", errtext.Fault(r.fault)} }
 	switch code {
-	case core.LogError:
+	case fate.LogError:
 		return "handler returned an error", []any{"outcome", outcomeName(h), "error", h.Err}
-	case core.LogPanic:
+	case fate.LogPanic:
 		var value any = h.Err
 		if h.Thrown != "" {
 			value = h.Thrown
 		}
 		return "handler panicked", []any{"panic", value, "stack", h.Stack}
-	case core.LogDecode:
+	case fate.LogDecode:
 		attrs := []any{"outcome", outcomeName(h), "error", h.Err}
-		if h.Outcome.Kind == core.OutcomeDrop && c.Dead.State == core.RouteOpen {
+		if h.Outcome.Kind == core.OutcomeDrop && c.Dead.State == fate.RouteOpen {
 			attrs = append(attrs, "fix", "to keep such messages, set on_undecodable: dead_letter, or OnUndecodable(AsDeadLetter) in Go")
 		}
 		return "message cannot be decoded", attrs
-	case core.LogFailFast:
+	case fate.LogFailFast:
 		if h.Outcome.Kind != core.OutcomeFailFast {
 			return "there is no place for dead letters, so the service stops", []any{
 				"error", h.Err, "fix", "to continue past such messages, add a journal or a dead-letter destination; to skip them, set lossy",
 			}
 		}
 		return "failing fast, the service stops", []any{"error", h.Err}
-	case core.LogReply:
+	case fate.LogReply:
 		var attrs []any
 		if e, ok := errors.AsType[*PublishError](h.Err); ok {
 			attrs = []any{"reply", e.To.String(), "reply_type", e.Type}
 		}
 		return "reply could not be published", append(attrs, "error", h.Err)
-	case core.LogCapDead:
+	case fate.LogCapDead:
 		if r.routeErr != nil {
 			return "retry has no valid destination, going to the dead letter", []any{
 				"dead_letter", c.Dead.To.String(), "reason", errtext.OneLine(r.routeErr.Error(), errtext.Long),
 			}
 		}
 		return whyLast(c.fate.Reason) + ", going to the dead letter", []any{"dead_letter", c.Dead.To.String()}
-	case core.LogCapReject:
+	case fate.LogCapReject:
 		return whyLast(c.fate.Reason) + ", no dead letter is declared", nil
-	case core.LogCrash:
+	case fate.LogCrash:
 		return "message crashes the host, going to the dead letter", []any{"dead_letter", c.Dead.To.String(), "error", h.Err}
-	case core.LogDelay:
+	case fate.LogDelay:
 		return "this transport cannot delay the retry that long", []any{"delay", c.Outcome.After, "then", nextAction(r.cursor)}
-	case core.LogNack:
+	case fate.LogNack:
 		return "requeue failed", []any{"error", errtext.Fault(r.fault)}
-	case core.LogCopy:
+	case fate.LogCopy:
 		return "copy could not be published", append(failedCopy(), "then", nextAction(r.cursor))
-	case core.LogLost:
+	case fate.LogLost:
 		return "copy could not be published; the message is lost", failedCopy()
-	case core.LogDouble:
+	case fate.LogDouble:
 		return "copy was published but the original was not acked; a duplicate is possible", failedCopy()
-	case core.LogRefused:
+	case fate.LogRefused:
 		reason := "none is declared"
 		if r.routeErr != nil {
 			reason = errtext.OneLine(r.routeErr.Error(), errtext.Long)
@@ -195,8 +195,8 @@ func whyLast(reason fate.Reason) string {
 	}
 }
 
-func nextAction(c core.Cursor) string {
-	if step, ok := c.Next(core.ResultDone); ok {
+func nextAction(c fate.Cursor) string {
+	if step, ok := c.Next(fate.ResultDone); ok {
 		return step.Do.String()
 	}
 	return "nothing"

@@ -268,7 +268,7 @@ func (d *sends) drains() bool { return d.s.e.Phase() >= Draining && d.s.item.Ret
 // followsStored reports whether the delivery has withheld publishes that go to the journal even at shutdown.
 // If it went back to its source instead, its other publishes would be repeated. The lock is held.
 func (d *sends) followsStored() bool {
-	return d.behind.Load() != nil && d.state != sendsReassigned && d.s.item.Void() != core.VoidReturns
+	return d.behind.Load() != nil && d.state != sendsReassigned && d.s.item.Void() != fate.VoidReturns
 }
 
 // MarkRefused calls stream.Item.MarkWaiting for the deliveries that stay in memory until a failing
@@ -291,7 +291,7 @@ func (d *sends) fateOf(c fate.Failure) fate.Fate {
 // where it goes.
 func (d *sends) mustTransfer(o outage) bool {
 	s := d.s
-	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
+	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == fate.VoidReturns {
 		return false
 	}
 	if d.state == sendsTransferring && d.behind.Load() != nil { // withholdFailing has decided

@@ -33,14 +33,14 @@ import (
 // This file makes the plan for a handler's result. It then counts the call, records the failure, and builds the
 // dead letter or retry copy, in the order of planner.plan.
 
-// decision holds a message's fate, and the input and output of core.BuildPlan. It is reused for the next
+// decision holds a message's fate, and the input and output of fate.BuildPlan. It is reused for the next
 // delivery, which usually has the same profile.
 type decision struct {
 	fate   fate.Fate
 	outage outage // the outage that the message must wait for, if any
 
-	core.Case
-	plan    core.Plan
+	fate.Case
+	plan    fate.Plan
 	profile *core.Capabilities // the capabilities that Case was built for
 	// fastAck is the verdict for a success, if its plan has no other step and no hook observes it.
 	fastAck core.VerdictKind
@@ -49,39 +49,39 @@ type decision struct {
 func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	o := &e.o
 	d.profile = caps
-	d.Case = core.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.Store() != nil, Outcome: plainAck}
-	if o.RetryFunc != nil && d.Retry.State == core.RouteNone {
-		d.Retry.State = core.RouteOpen // until RetryFunc fails
+	d.Case = fate.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.Store() != nil, Outcome: plainAck}
+	if o.RetryFunc != nil && d.Retry.State == fate.RouteNone {
+		d.Retry.State = fate.RouteOpen // until RetryFunc fails
 	}
-	core.BuildPlan(&o.Policy, &d.Case, &d.plan)
+	fate.BuildPlan(&o.Policy, &d.Case, &d.plan)
 	observed := o.Observe != nil || o.Finished != nil || e.OnResult != nil || o.MaxElapsed > 0
 	d.fastAck = core.VerdictUnspecified
 	switch first, second := &d.plan.Steps[0], &d.plan.Steps[1]; {
 	case observed || d.plan.Notes != 0:
-	case first.Do == core.ActAck && d.ignoresAnswer(first):
+	case first.Do == fate.ActAck && d.ignoresAnswer(first):
 		d.fastAck = core.VerdictAck
-	case first.Level == core.LevelWarnOnce && !first.End && second.Do == core.ActRelease && d.ignoresAnswer(second):
+	case first.Level == fate.LevelWarnOnce && !first.End && second.Do == fate.ActRelease && d.ignoresAnswer(second):
 		d.fastAck = core.VerdictRelease // the source has no acks
 	}
 }
 
 // ignoresAnswer reports whether the plan can end without waiting for the result of a verdict step. That is so if a
 // failure would only be logged, which the stream does itself.
-func (d *decision) ignoresAnswer(step *core.Step) bool {
+func (d *decision) ignoresAnswer(step *fate.Step) bool {
 	if !step.End || step.Else == 0 {
 		return step.End
 	}
 	failure := &d.plan.Steps[step.Else]
-	return failure.Do == core.ActLog && failure.Code == core.LogUnsettled && failure.End
+	return failure.Do == fate.ActLog && failure.Code == fate.LogUnsettled && failure.End
 }
 
 // ran reports whether a handler ran. It did not if the delivery count was already over the limit.
-func (d *decision) ran() bool { return d.plan.Notes&core.NoteOverCap == 0 }
+func (d *decision) ran() bool { return d.plan.Notes&fate.NoteOverCap == 0 }
 
 // copyStep returns the first step that concerns a copy or dead letter, or nil.
-func (d *decision) copyStep() *core.Step {
+func (d *decision) copyStep() *fate.Step {
 	for i := range d.plan.N {
-		if d.plan.Steps[i].To != core.TargetNone {
+		if d.plan.Steps[i].To != fate.TargetNone {
 			return &d.plan.Steps[i]
 		}
 	}
@@ -89,16 +89,16 @@ func (d *decision) copyStep() *core.Step {
 }
 
 // route returns where the plan's copy goes, or would have gone.
-func (d *decision) route() *core.Route {
+func (d *decision) route() *fate.Route {
 	step := d.copyStep()
-	if step != nil && step.To == core.TargetDead || step == nil && d.Outcome.Kind == core.OutcomeDeadLetter {
+	if step != nil && step.To == fate.TargetDead || step == nil && d.Outcome.Kind == core.OutcomeDeadLetter {
 		return &d.Dead
 	}
 	return &d.Retry
 }
 
 func (d *decision) schedules() bool {
-	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s core.Step) bool { return s.Do == core.ActPublishLater })
+	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s fate.Step) bool { return s.Do == fate.ActPublishLater })
 }
 
 // planner turns a run's result and the message's fate into a plan. It also builds what the plan
@@ -110,9 +110,9 @@ type planner struct {
 }
 
 // LocalRoute returns the route of local retries, which wait in the journal if stored is true, or else in memory.
-func LocalRoute(stored bool) core.Route {
-	return core.Route{
-		To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: core.RouteOpen, Local: true, Store: stored,
+func LocalRoute(stored bool) fate.Route {
+	return fate.Route{
+		To: core.Destination{Endpoint: "journal", Name: "local-retries"}, State: fate.RouteOpen, Local: true, Store: stored,
 		Caps: core.Publishing{Headers: core.HeadersNativeBytes},
 	}
 }
@@ -146,17 +146,17 @@ func (p planner) plan() {
 	r.start(&d.plan)
 }
 
-// describeCase fills in the input of core.BuildPlan.
+// describeCase fills in the input of fate.BuildPlan.
 func (p planner) describeCase() {
 	d, result := p.decision, &p.run.result
 	if d.fate.Reason == fate.NeverRetried && result.asksForRetry() {
 		result.Spent = true
 	}
-	// core.BuildPlan knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
+	// fate.BuildPlan knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
 	d.Held, d.Floor, d.Full = 0, 0, false
 	if !p.fromPlugin() {
-		d.Retry = core.Route{} // the message came from the journal, so a retry is a requeue there
+		d.Retry = fate.Route{} // the message came from the journal, so a retry is a requeue there
 	}
 	if p.replayed() {
 		d.Dead = StoreRoute() // a replayed letter is already in the store
@@ -169,7 +169,7 @@ func (p planner) describeCase() {
 	}
 }
 
-// chooseSteps calls core.BuildPlan. It calls it again after computing a copy's destination, or if there is no
+// chooseSteps calls fate.BuildPlan. It calls it again after computing a copy's destination, or if there is no
 // memory for a delayed copy.
 func (p planner) chooseSteps() {
 	e, d, r := p.e, p.decision, p.run
@@ -177,20 +177,20 @@ func (p planner) chooseSteps() {
 	if p.admission == crashing && d.fate.Action == fate.GiveUp {
 		policy = p.crashPolicy()
 	}
-	core.BuildPlan(policy, &d.Case, &d.plan)
-	if step := d.copyStep(); step != nil && step.To == core.TargetRetry && e.o.RetryFunc != nil {
+	fate.BuildPlan(policy, &d.Case, &d.plan)
+	if step := d.copyStep(); step != nil && step.To == fate.TargetRetry && e.o.RetryFunc != nil {
 		if d.Retry, r.routeErr = e.o.RetryFunc(&p.Delivery); r.routeErr != nil {
-			d.Retry.State = core.RouteRefused
+			d.Retry.State = fate.RouteRefused
 		}
 		d.profile = nil
-		core.BuildPlan(policy, &d.Case, &d.plan)
+		fate.BuildPlan(policy, &d.Case, &d.plan)
 	}
 	if d.schedules() && !e.o.Copies.Offloads() {
 		if size := copies.Size(&p.Delivery.Message, 0); e.o.Copies.Reserve(e.Sender, size) {
 			r.reserved = size
 		} else {
 			d.Full = true
-			core.BuildPlan(policy, &d.Case, &d.plan)
+			fate.BuildPlan(policy, &d.Case, &d.plan)
 		}
 	}
 }
@@ -200,32 +200,32 @@ func (p planner) planStorage() {
 	d := p.decision
 	switch {
 	case !p.fromPlugin():
-		d.Retry = core.Route{}
+		d.Retry = fate.Route{}
 	case !d.Retry.Local:
 		d.Retry, d.profile = LocalRoute(true), nil
 	}
 	d.Outcome, d.Void, d.Spent = core.Outcome{Kind: core.OutcomeRetryAfter}, p.item.Void(), false
-	core.BuildPlan(&core.Policy{Local: true}, &d.Case, &d.plan)
+	fate.BuildPlan(&fate.Policy{Local: true}, &d.Case, &d.plan)
 	p.run.start(&d.plan)
 }
 
 // crashPolicy prepares the dead letter of a message that crashes the host, and returns its
 // policy. Without a dead-letter destination the message goes to the store, so it is never lost.
-func (p planner) crashPolicy() *core.Policy {
+func (p planner) crashPolicy() *fate.Policy {
 	d := p.decision
-	if d.Dead.State != core.RouteOpen {
+	if d.Dead.State != fate.RouteOpen {
 		d.Dead, d.profile = StoreRoute(), nil
 	}
 	p.Delivery.ID()
-	p.e.log.line(slog.LevelError, core.LogCrash, &p.Delivery, d, p.run)
-	return &core.Policy{DeadLetter: true}
+	p.e.log.line(slog.LevelError, fate.LogCrash, &p.Delivery, d, p.run)
+	return &fate.Policy{DeadLetter: true}
 }
 
 // retriesLocally reports whether the plan ends in a local retry.
 func (p planner) retriesLocally() bool {
 	d := p.decision
-	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(step core.Step) bool {
-		return step.Do == core.ActRedeliver || step.To == core.TargetRetry && d.Retry.Local || step.Do == core.ActRequeue && p.stored()
+	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(step fate.Step) bool {
+		return step.Do == fate.ActRedeliver || step.To == fate.TargetRetry && d.Retry.Local || step.Do == fate.ActRequeue && p.stored()
 	})
 }
 
@@ -296,15 +296,15 @@ func (p planner) noteCall() {
 func (p planner) retryPlace() string {
 	d := p.decision
 	for _, step := range d.plan.Steps[:d.plan.N] {
-		isCopy := step.To == core.TargetRetry
+		isCopy := step.To == fate.TargetRetry
 		switch {
-		case step.Do == core.ActRedeliver, step.Do == core.ActHold, step.Do == core.ActRequeue && p.replayed():
+		case step.Do == fate.ActRedeliver, step.Do == fate.ActHold, step.Do == fate.ActRequeue && p.replayed():
 			return diagnosis.InMemory
-		case step.Do == core.ActRequeue && p.stored(), isCopy && step.Do == core.ActStore:
+		case step.Do == fate.ActRequeue && p.stored(), isCopy && step.Do == fate.ActStore:
 			return diagnosis.InJournal
-		case isCopy && step.Do == core.ActPublishLater:
+		case isCopy && step.Do == fate.ActPublishLater:
 			return diagnosis.InMemory
-		case step.Do == core.ActRequeue, isCopy && step.Do == core.ActPublish:
+		case step.Do == fate.ActRequeue, isCopy && step.Do == fate.ActPublish:
 			return diagnosis.AtBroker
 		case step.End:
 			return ""
@@ -320,9 +320,9 @@ const (
 )
 
 // StoreRoute returns the route to the dead-letter store.
-func StoreRoute() core.Route {
-	return core.Route{
-		To: core.Destination{Endpoint: "journal", Name: "dead-letters"}, State: core.RouteOpen, Store: true,
+func StoreRoute() fate.Route {
+	return fate.Route{
+		To: core.Destination{Endpoint: "journal", Name: "dead-letters"}, State: fate.RouteOpen, Store: true,
 		Caps: core.Publishing{Headers: core.HeadersNativeBytes, Confirms: core.ConfirmStored, Retains: core.RetainTransport},
 	}
 }
@@ -474,10 +474,10 @@ func readCause(l *dlq.Letter, from core.Destination) {
 
 // newCopy builds the retry copy or dead letter of a step. It shares no memory with the
 // delivery.
-func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record {
+func (p planner) newCopy(step *fate.Step, firstFailure time.Time) *copies.Record {
 	e, route, m := p.e, p.decision.route(), p.Delivery.Message
 	purpose := transportpb.Purpose_PURPOSE_RETRY
-	if step.To == core.TargetDead {
+	if step.To == fate.TargetDead {
 		purpose = transportpb.Purpose_PURPOSE_DEAD_LETTER
 		var cause *core.DeadLetter
 		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
@@ -554,7 +554,7 @@ type dedupIDs struct {
 // next returns the id of a copy. If the message has an identity, a redelivery of the
 // same attempt in this run gets the same id. Another run gets another id, because it may
 // belong to another consumer group, whose dead letter is no duplicate.
-func (d *dedupIDs) next(of *Delivery, kind core.Target, to core.Destination) string {
+func (d *dedupIDs) next(of *Delivery, kind fate.Target, to core.Destination) string {
 	if len(of.Identity) == 0 {
 		return d.prefix + "-" + strconv.FormatUint(d.count.Add(1), 36)
 	}

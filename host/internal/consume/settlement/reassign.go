@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // The methods in this file need the lock, except CancelIfReassigned and onOwnershipAlarm.
@@ -91,7 +91,7 @@ func (e *Executor) StopReassigned() {
 	}
 	if cancelled > 0 {
 		e.Lock.After(func() {
-			lograte.Log(e.Sender.Log, slog.LevelWarn, core.LogReassigned,
+			lograte.Log(e.Sender.Log, slog.LevelWarn, fate.LogReassigned,
 				"handlers were cancelled; their messages run again, at no cost in attempts", "count", cancelled, "error", cause)
 		})
 	}

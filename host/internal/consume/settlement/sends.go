@@ -391,13 +391,13 @@ func (d *sends) examine(unsent []int, outage bool) sendsFailure {
 	s, first := d.s, &d.all[unsent[0]]
 	f := sendsFailure{to: first.to, outage: outage, overQuota: !outage && d.overQuota(unsent)}
 	// Once the broker has taken the message back, an outage does not count as a failure for any kind of publish.
-	if s.item.Void() == core.VoidReturns && first.window != nil {
+	if s.item.Void() == fate.VoidReturns && first.window != nil {
 		f.takenBack = first.window.Blame(first.receipt) != publish.BlameMessage
 	}
 	s.e.Lock.Lock()
 	f.state, f.handover, f.follows = d.state, s.item.Leaving(), d.followsStored()
 	s.e.Lock.Unlock()
-	f.cutShort = s.item.Void() == core.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
+	f.cutShort = s.item.Void() == fate.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
 	return f
 }
 
@@ -450,7 +450,7 @@ func (one *send) overQuota() bool {
 // ownership of its key.
 func (d *sends) leaveToSource(shutdown, handover bool) {
 	switch s := d.s; {
-	case s.item.Void() == core.VoidReturns:
+	case s.item.Void() == fate.VoidReturns:
 	case shutdown:
 		s.e.halt() // stop the workers, or the key's next message could overtake this one
 	case !handover && s.fromPlugin(): // the source may yet confirm that this replica owns the message

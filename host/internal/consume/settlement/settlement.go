@@ -70,7 +70,7 @@ func (s *Settlement) Open() bool {
 	switch {
 	case s.item.Handled():
 		s.admission = handled
-	case !core.Admit(&s.e.o.Policy, &s.decision.Case):
+	case !fate.Admit(&s.e.o.Policy, &s.decision.Case):
 		s.admission = overLimit
 	default:
 		s.admission = admitted
@@ -122,7 +122,7 @@ func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
 // unused again. If not, s has left the worker and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
-	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive
+	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == fate.VoidLive
 	switch {
 	case waits && r.Snooze && !r.Outage && !live: // note the attempt, because every run may exceed the ack timeout
 		s.noteLastAttempt(false)
@@ -154,7 +154,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	s.run.begin(s.item, &HandlerResult{})
 	if !s.e.rules.Journal {
 		// The handler has not run, so ignore the broker's count, which could be over the attempt limit.
-		s.admission, s.decision.Attempt = passing, core.Attempt{Native: 1}
+		s.admission, s.decision.Attempt = passing, fate.Attempt{Native: 1}
 		transfer{s}.renew()
 		return false
 	}
@@ -202,7 +202,7 @@ func (s *Settlement) Identify() func() string {
 
 func (s *Settlement) needsNoPlan(r *HandlerResult) bool {
 	return s.decision.fastAck != core.VerdictUnspecified && r.Outcome == plainAck && r.Err == nil &&
-		s.ticket == nil && s.item.Void() == core.VoidLive
+		s.ticket == nil && s.item.Void() == fate.VoidLive
 }
 
 // ack is the fast path: it does what the plan of a success would, without making one.
@@ -227,41 +227,41 @@ func (s *Settlement) ack() {
 func (s *Settlement) execute() bool {
 	s.Report(&s.run.result)
 	planner{&s.attempt, &s.decision, &s.run}.plan()
-	return s.advance(core.ResultDone)
+	return s.advance(fate.ResultDone)
 }
 
 // resume continues the plan after a wait.
-func (s *Settlement) resume(r core.Result) {
+func (s *Settlement) resume(r fate.Result) {
 	s.run.record(r, s.e.o.Observe != nil)
 	s.advance(r)
 }
 
 // advance runs steps until the plan ends or a step waits. A waiting step calls resume
 // later, so nothing may touch s after starting one.
-func (s *Settlement) advance(r core.Result) (reusable bool) {
+func (s *Settlement) advance(r fate.Result) (reusable bool) {
 	for {
 		step, ok := s.run.cursor.Next(r)
 		if !ok {
 			return ending{s}.finish()
 		}
-		s.run.step, r = step, core.ResultDone
+		s.run.step, r = step, fate.ResultDone
 		var waits bool
 		switch step.Do {
-		case core.ActLog:
+		case fate.ActLog:
 			s.e.log.step(&s.Delivery, &s.decision, &s.run)
-		case core.ActAck, core.ActRequeue, core.ActReject, core.ActRelease:
+		case fate.ActAck, fate.ActRequeue, fate.ActReject, fate.ActRelease:
 			waits = sendVerdict(s)
-		case core.ActHold:
+		case fate.ActHold:
 			waits = startDelay(s)
-		case core.ActPublish, core.ActKeep:
+		case fate.ActPublish, fate.ActKeep:
 			waits = publishCopy(s)
-		case core.ActStore, core.ActPark, core.ActForget:
+		case fate.ActStore, fate.ActPark, fate.ActForget:
 			waits = writeJournal(s)
-		case core.ActRedeliver:
+		case fate.ActRedeliver:
 			return ending{s}.redeliver()
-		case core.ActPublishLater:
+		case fate.ActPublishLater:
 			return ending{s}.scheduleCopy()
-		case core.ActStop:
+		case fate.ActStop:
 			s.stopHost()
 		}
 		if waits {
@@ -319,13 +319,13 @@ type run struct {
 	cloned         bool // the Delivery no longer points into the frame
 
 	planned      bool
-	cursor       core.Cursor
-	step         core.Step
-	verdict      core.Act // the verdict that succeeded, or core.ActNone
+	cursor       fate.Cursor
+	step         fate.Step
+	verdict      fate.Act // the verdict that succeeded, or fate.ActNone
 	interruption interruption
 	fault        *core.Fault      // the fault of the last publish, verdict or journal write
 	final        frame.VerdictRun // the last verdict, which is sent without waiting for its result
-	trace        []core.Done      // the executed steps, recorded only for Options.Observe
+	trace        []fate.Done      // the executed steps, recorded only for Options.Observe
 
 	copy     *copies.Record
 	copied   copyState
@@ -371,7 +371,7 @@ func (r *run) begin(item *stream.Item, result *HandlerResult) {
 }
 
 // start positions the run before the first step of its plan.
-func (r *run) start(plan *core.Plan) { r.planned, r.cursor = true, plan.Start() }
+func (r *run) start(plan *fate.Plan) { r.planned, r.cursor = true, plan.Start() }
 
 func (r *run) interrupt(i interruption) { r.interruption = max(r.interruption, i) }
 
@@ -379,7 +379,7 @@ func (r *run) noteCopy(state copyState) { r.copied = max(r.copied, state) }
 
 // notePublished records that the copy of the current step was published.
 func (r *run) notePublished() {
-	if r.step.To == core.TargetDead {
+	if r.step.To == fate.TargetDead {
 		r.noteCopy(copyDeadLettered)
 	} else {
 		r.noteCopy(copyRetried)
@@ -392,18 +392,18 @@ func (r *run) published() bool { return r.copied >= copyRetried }
 func (r *run) onlyWaits() bool { return r.purpose != settling || !r.planned }
 
 // record notes the result of the current step.
-func (r *run) record(result core.Result, trace bool) {
+func (r *run) record(result fate.Result, trace bool) {
 	if trace {
-		r.trace = append(r.trace, core.Done{Step: r.step, Result: result})
+		r.trace = append(r.trace, fate.Done{Step: r.step, Result: result})
 	}
 	switch {
-	case result == core.ResultCut:
+	case result == fate.ResultCut:
 		r.interrupt(cutOff)
-	case result == core.ResultStaleReturns:
+	case result == fate.ResultStaleReturns:
 		r.interrupt(stale)
-	case result == core.ResultDone,
-		result == core.ResultStaleGone && r.step.Do != core.ActRequeue,
-		result == core.ResultUnknown && !r.step.Again: // an unknown result that is not retried counts as sent
+	case result == fate.ResultDone,
+		result == fate.ResultStaleGone && r.step.Do != fate.ActRequeue,
+		result == fate.ResultUnknown && !r.step.Again: // an unknown result that is not retried counts as sent
 		r.noteSuccess()
 	}
 }
@@ -412,23 +412,23 @@ func (r *run) record(result core.Result, trace bool) {
 // published even if the step fails.
 func (r *run) recordResends(n int, trace bool) {
 	for range n {
-		r.record(core.ResultUnknown, trace)
-		r.cursor.Next(core.ResultUnknown)
+		r.record(fate.ResultUnknown, trace)
+		r.cursor.Next(fate.ResultUnknown)
 	}
 }
 
 func (r *run) noteSuccess() {
 	switch r.step.Do {
-	case core.ActAck, core.ActReject, core.ActRelease, core.ActRequeue:
+	case fate.ActAck, fate.ActReject, fate.ActRelease, fate.ActRequeue:
 		r.verdict = r.step.Do
-	case core.ActPublish:
+	case fate.ActPublish:
 		r.notePublished()
-	case core.ActStore:
+	case fate.ActStore:
 		r.saved = true
-	case core.ActPark:
+	case fate.ActPark:
 		r.noteCopy(copyParked)
-	case core.ActLog:
-		if r.step.Code == core.LogLost {
+	case fate.ActLog:
+		if r.step.Code == fate.LogLost {
 			r.noteCopy(copyLost)
 		}
 	}
@@ -438,7 +438,7 @@ func (r *run) noteSuccess() {
 // broker will redeliver the message.
 func (r *run) classify(d *decision, returns bool) (Result, bool) {
 	switch {
-	case r.saved && d.route().Local, r.purpose == renewing && r.verdict != core.ActNone:
+	case r.saved && d.route().Local, r.purpose == renewing && r.verdict != fate.ActNone:
 		return ResultRetried, false
 	case r.copied == copyDeadLettered, r.saved && d.route().Store:
 		return ResultDeadLettered, r.unrouted
@@ -448,21 +448,21 @@ func (r *run) classify(d *decision, returns bool) (Result, bool) {
 		return ResultParked, false
 	case r.copied == copyLost:
 		return ResultDropped, true
-	case r.interruption == stale, r.planned && d.Void == core.VoidReturns:
+	case r.interruption == stale, r.planned && d.Void == fate.VoidReturns:
 		return ResultStale, false
 	case r.interruption.byHost() && r.saved:
 		return ResultParked, false
 	case r.interruption.byHost() && !returns:
 		return ResultDropped, true
-	case r.verdict == core.ActRequeue:
+	case r.verdict == fate.ActRequeue:
 		return ResultRetried, false
 	case !r.conclusive(d):
 		return ResultReleased, false
-	case d.plan.Notes&core.NoteOverCap != 0:
+	case d.plan.Notes&fate.NoteOverCap != 0:
 		return ResultDropped, false
 	case d.Outcome.Kind == core.OutcomeAck:
 		return ResultAcked, false
-	case r.verdict == core.ActRelease && d.Source.Unsettled != core.UnsettledLost:
+	case r.verdict == fate.ActRelease && d.Source.Unsettled != core.UnsettledLost:
 		return ResultReleased, false
 	default:
 		return ResultDropped, false
@@ -473,10 +473,10 @@ func (r *run) classify(d *decision, returns bool) (Result, bool) {
 // to the broker.
 func (r *run) conclusive(d *decision) bool {
 	left := d.Outcome.Kind == core.OutcomeLeave || d.Outcome.Kind == core.OutcomeFailFast
-	if r.interruption != uninterrupted || r.verdict == core.ActRequeue || left && d.plan.Notes&core.NoteOverCap == 0 {
+	if r.interruption != uninterrupted || r.verdict == fate.ActRequeue || left && d.plan.Notes&fate.NoteOverCap == 0 {
 		return false
 	}
-	return r.verdict != core.ActNone || d.Void == core.VoidGone
+	return r.verdict != fate.ActNone || d.Void == fate.VoidGone
 }
 
 // rejectReason returns the one-line reason that goes with a reject.
@@ -520,7 +520,7 @@ func (x ending) finish() (reusable bool) {
 		s.item.GiveBack()
 	}
 	result, isLost := r.classify(&s.decision, s.item != nil && s.item.Returns())
-	if s.item != nil && (r.interruption != uninterrupted || r.verdict == core.ActRelease || r.final.Kind == core.VerdictRelease) {
+	if s.item != nil && (r.interruption != uninterrupted || r.verdict == fate.ActRelease || r.final.Kind == core.VerdictRelease) {
 		e.noteHandBack(s.item, s.deliveries)
 		if s.item.Leaving() {
 			s.item.LeaveToNextOwner()
@@ -551,7 +551,7 @@ func (x ending) finish() (reusable bool) {
 
 // yield leaves the delivery to its source. It sends no verdict, so no attempt is counted.
 func (x ending) yield() (reusable bool) {
-	if x.s.item.Void() == core.VoidReturns {
+	if x.s.item.Void() == fate.VoidReturns {
 		x.s.run.interrupt(stale)
 	} else {
 		x.s.run.interrupt(yielded)
@@ -598,13 +598,13 @@ func (x ending) redeliver() (reusable bool) {
 	s, e, r := x.s, x.s.e, &x.s.run
 	if e.Phase() != Running && !s.item.Returns() && !e.rules.Limited() {
 		// Shutdown waits for a message that the broker cannot redeliver, so unlimited retries must end here.
-		r.record(core.ResultCut, e.o.Observe != nil)
+		r.record(fate.ResultCut, e.o.Observe != nil)
 		e.Lock.Lock()
 		e.abandoned.Settlements++
 		e.Lock.Unlock()
 		return x.finish()
 	}
-	r.record(core.ResultDone, e.o.Observe != nil)
+	r.record(fate.ResultDone, e.o.Observe != nil)
 	if e.o.Observe != nil {
 		e.o.Observe(&s.decision.Case, &s.decision.plan, r.trace)
 	}
@@ -644,7 +644,7 @@ func (x ending) observer() func(copies.Outcome) {
 	return func(o copies.Outcome) {
 		r.cursor = r.cursor.On(&d.plan)
 		r.recordResends(o.Resent, true)
-		for result, more := o.Result, true; more; result = core.ResultDone {
+		for result, more := o.Result, true; more; result = fate.ResultDone {
 			r.record(result, true)
 			r.step, more = r.cursor.Next(result)
 		}
@@ -657,7 +657,7 @@ func (x ending) returnTicket() {
 	s, r := x.s, &x.s.run
 	if s.ticket != nil {
 		done := r.conclusive(&s.decision) && r.copied != copyLost
-		leftToBroker := r.verdict == core.ActRelease && s.ticket.Redelivers()
+		leftToBroker := r.verdict == fate.ActRelease && s.ticket.Redelivers()
 		s.e.o.Copies.Return(s.ticket, done || leftToBroker)
 	}
 }

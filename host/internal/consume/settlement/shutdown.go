@@ -111,7 +111,7 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 	}
 	phase := e.Phase()
 	switch {
-	case item.Void() == core.VoidReturns, phase >= TimedOut, item.ID > e.lastWanted:
+	case item.Void() == fate.VoidReturns, phase >= TimedOut, item.ID > e.lastWanted:
 		return true
 	case item.Leaving():
 		return phase == Cancelled || item.LeftToNextOwner()
@@ -126,7 +126,7 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 // item, or was cancelled.
 func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 	result, why := ResultReleased, yielded
-	if item.Void() == core.VoidReturns {
+	if item.Void() == fate.VoidReturns {
 		result, why = ResultStale, stale
 	} else if !item.Returns() && e.Phase() != Closed {
 		if item.ID <= e.lastWanted { // the error that stopped the subscription covers the later ones
@@ -205,7 +205,7 @@ func (e *Executor) canRescue(item *stream.Item) bool {
 
 // countsReturn reports whether the source counts a delivery that goes back unhandled.
 func countsReturn(item *stream.Item) bool {
-	return item.Origin == stream.FromPlugin && item.Void() == core.VoidLive && item.Caps.Overcounts && !item.Caps.Refunds
+	return item.Origin == stream.FromPlugin && item.Void() == fate.VoidLive && item.Caps.Overcounts && !item.Caps.Refunds
 }
 
 // noteHandBack records that shutdown leaves an item to the source. deliveries is the source's delivery count,
@@ -231,7 +231,7 @@ func (e *Executor) warnOfHandBacks() {
 	if count := e.handBacks.endangered; count > 0 {
 		e.handBacks.endangered = 0
 		e.Lock.After(func() {
-			lograte.Log(e.Sender.Log, slog.LevelWarn, core.LogUnsettled, "unfinished messages went back with at most one delivery left before the broker gives them up",
+			lograte.Log(e.Sender.Log, slog.LevelWarn, fate.LogUnsettled, "unfinished messages went back with at most one delivery left before the broker gives them up",
 				"count", count, "fix", "raise the broker's delivery limit, or use local retries with a journal")
 		})
 	}

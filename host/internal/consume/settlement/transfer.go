@@ -49,7 +49,7 @@ func (t transfer) store(past *stream.Past) (reusable bool) {
 	s := t.s
 	s.run.purpose, s.item.Past = diverting, past
 	planner{&s.attempt, &s.decision, &s.run}.planStorage()
-	return s.advance(core.ResultDone)
+	return s.advance(fate.ResultDone)
 }
 
 // pastInOutage returns what the journal must keep with a message that waits out an outage.
@@ -304,11 +304,11 @@ func (bs *backlogs) checkLimit() {
 	}
 	switch full := bs.full; {
 	case was == "" && full.Reason != "":
-		e.Lock.After(func() { lograte.Log(e.Sender.Log, slog.LevelWarn, core.LogFull, full.String()) })
+		e.Lock.After(func() { lograte.Log(e.Sender.Log, slog.LevelWarn, fate.LogFull, full.String()) })
 		e.Dispatcher.UpdateCredit()
 	case was != "" && full.Reason == "":
 		e.Lock.After(func() {
-			lograte.Log(e.Sender.Log, slog.LevelInfo, core.LogFull, "reading resumes, because the journal has room again")
+			lograte.Log(e.Sender.Log, slog.LevelInfo, fate.LogFull, "reading resumes, because the journal has room again")
 		})
 		e.Dispatcher.UpdateCredit()
 	}

@@ -98,13 +98,13 @@ func (w *waiter) onAlarm() {
 
 // Voided implements stream.Watcher.
 func (w *waiter) Voided() {
-	if item := w.s.item; item != nil && item.Void() == core.VoidReturns {
+	if item := w.s.item; item != nil && item.Void() == fate.VoidReturns {
 		w.notify(takenBack)
 	}
 }
 
 // Answered implements stream.Watcher.
-func (w *waiter) Answered(r core.Result, f *core.Fault) {
+func (w *waiter) Answered(r fate.Result, f *core.Fault) {
 	if verdict, ok := w.current.(verdictWait); ok {
 		verdict.answered(r, f)
 	}
@@ -163,7 +163,7 @@ func (w *waiter) end() {
 }
 
 // endWith ends the wait, and resumes the plan with r as the result of its step.
-func (w *waiter) endWith(r core.Result) {
+func (w *waiter) endWith(r fate.Result) {
 	w.end()
 	w.s.e.Lock.After(func() { w.s.resume(r) })
 }
@@ -179,12 +179,12 @@ func sendVerdict(s *Settlement) (waits bool) {
 	}
 	v := frame.VerdictRun{Kind: core.VerdictRelease, Delay: r.step.Delay}
 	switch r.step.Do {
-	case core.ActAck:
+	case fate.ActAck:
 		v.Kind = core.VerdictAck
-	case core.ActRequeue:
+	case fate.ActRequeue:
 		v.Kind = core.VerdictRequeue
 		v.LastError = planner{&s.attempt, &s.decision, r}.lastError()
-	case core.ActReject:
+	case fate.ActReject:
 		v.Kind, v.Reason = core.VerdictReject, r.rejectReason()
 	}
 	if s.e.o.Observe == nil && !r.published() && s.ticket == nil && s.decision.ignoresAnswer(&r.step) {
@@ -206,26 +206,26 @@ func (w verdictWait) ask(v frame.VerdictRun) {
 	}
 }
 
-func (w verdictWait) resume(r core.Result, f *core.Fault) {
+func (w verdictWait) resume(r fate.Result, f *core.Fault) {
 	s := w.s
 	s.e.Lock.Lock()
 	s.recycleItem()
 	s.e.Lock.Unlock()
 	s.run.fault = f
-	if s.run.step.Do == core.ActKeep { // the ack belongs to the ActKeep step
-		if r == core.ResultFailed || r == core.ResultStaleReturns {
-			s.e.log.line(slog.LevelWarn, core.LogDouble, &s.Delivery, &s.decision, &s.run)
+	if s.run.step.Do == fate.ActKeep { // the ack belongs to the ActKeep step
+		if r == fate.ResultFailed || r == fate.ResultStaleReturns {
+			s.e.log.line(slog.LevelWarn, fate.LogDouble, &s.Delivery, &s.decision, &s.run)
 		} else {
-			s.run.verdict = core.ActAck
+			s.run.verdict = fate.ActAck
 		}
-		r = core.ResultDone
+		r = fate.ResultDone
 	}
 	s.resume(r)
 }
 
 // The remaining methods of verdictWait need the lock.
 
-func (w verdictWait) answered(r core.Result, f *core.Fault) {
+func (w verdictWait) answered(r fate.Result, f *core.Fault) {
 	w.s.waiter.end()
 	w.s.e.Lock.After(func() { w.resume(r, f) })
 }
@@ -234,17 +234,17 @@ func (w verdictWait) answered(r core.Result, f *core.Fault) {
 // arrived then risks a duplicate, while assuming the opposite risks a loss.
 func (w verdictWait) assumeSettled() bool {
 	r := &w.s.run
-	if r.published() || r.step.End || r.step.Do != core.ActAck && r.step.Do != core.ActReject {
+	if r.published() || r.step.End || r.step.Do != fate.ActAck && r.step.Do != fate.ActReject {
 		return false
 	}
-	w.answered(core.ResultDone, nil)
+	w.answered(fate.ResultDone, nil)
 	return true
 }
 
 func (w verdictWait) on(e event) {
 	// An unconfirmed ack may still take effect, so try to keep the copy that replaces the message.
 	if e == abandoned && (w.s.e.Phase() == Closed || !w.assumeSettled()) {
-		w.s.waiter.endWith(core.ResultCut)
+		w.s.waiter.endWith(fate.ResultCut)
 	}
 }
 
@@ -256,7 +256,7 @@ func (w verdictWait) listPending(p Pending, add func(Pending)) {
 // delayWait waits for a retry delay while the delivery stays unacked.
 type delayWait struct{ s *Settlement }
 
-// startDelay runs core.ActHold.
+// startDelay runs fate.ActHold.
 func startDelay(s *Settlement) (waits bool) {
 	s.waiter.await(delayWait{s}, time.Now().Add(s.run.step.Delay))
 	return true
@@ -266,17 +266,17 @@ func (w delayWait) on(e event) {
 	s := w.s
 	switch e {
 	case alarmRang:
-		s.waiter.endWith(core.ResultDone)
+		s.waiter.endWith(fate.ResultDone)
 	case takenBack:
-		s.waiter.endWith(core.ResultStaleReturns)
+		s.waiter.endWith(fate.ResultStaleReturns)
 	case reassigning:
 		if s.item.Leaving() {
-			s.waiter.endWith(core.ResultCut)
+			s.waiter.endWith(fate.ResultCut)
 		}
 	case draining:
 		w.drain()
 	case abandoned:
-		s.waiter.endWith(core.ResultCut)
+		s.waiter.endWith(fate.ResultCut)
 	}
 }
 
@@ -286,9 +286,9 @@ func (w delayWait) drain() {
 	s, waiting := w.s, w.s.run.copy
 	switch {
 	case s.item != nil && s.item.Returns(), waiting != nil && waiting.Loopback() && !s.decision.Journal:
-		s.waiter.endWith(core.ResultCut)
+		s.waiter.endWith(fate.ResultCut)
 	case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() >= Cancelled):
-		s.waiter.endWith(core.ResultDone) // store or publish the copy early rather than lose it
+		s.waiter.endWith(fate.ResultDone) // store or publish the copy early rather than lose it
 	}
 }
 
@@ -307,14 +307,14 @@ type copyWait struct {
 	task *publish.Task
 }
 
-// publishCopy runs a core.ActPublish or core.ActKeep step. ActKeep retries the publish until shutdown.
+// publishCopy runs a fate.ActPublish or fate.ActKeep step. ActKeep retries the publish until shutdown.
 func publishCopy(s *Settlement) (waits bool) {
 	if s.offloaded() {
 		return false
 	}
 	r, w := &s.run, &copyWait{s: s}
 	var deadline time.Time
-	if r.step.Do == core.ActPublish {
+	if r.step.Do == fate.ActPublish {
 		deadline = time.Now().Add(w.timeout())
 	} else if s.fateOf(fate.Failure{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue {
 		w.redirectToSource()
@@ -341,7 +341,7 @@ func (w *copyWait) timeout() time.Duration {
 // instead, before the source's delivery limit discards the message.
 func (w *copyWait) redirectToSource() {
 	s, r := w.s, &w.s.run
-	r.step.To = core.TargetRetry
+	r.step.To = fate.TargetRetry
 	r.copy.Endpoint, r.copy.Out.Message.Name = s.e.Sender.Endpoint, s.caps.Address
 	r.copy.Out.Purpose, r.copy.Out.DedupID = uint8(transportpb.Purpose_PURPOSE_RETRY), ""
 }
@@ -351,7 +351,7 @@ func (w *copyWait) onPublished(o publish.Outcome) {
 	s.e.Lock.Lock()
 	s.waiter.end()
 	s.e.Lock.Unlock()
-	if o.Fault != nil || o.Result == core.ResultDone {
+	if o.Fault != nil || o.Result == fate.ResultDone {
 		r.fault = o.Fault
 	}
 	if o.Unrouted {
@@ -359,41 +359,41 @@ func (w *copyWait) onPublished(o publish.Outcome) {
 		r.copy.LogUnrouted()
 	}
 	r.recordResends(o.Resent, s.e.o.Observe != nil)
-	switch keep := r.step.Do == core.ActKeep; {
-	case keep && o.Result == core.ResultDone:
+	switch keep := r.step.Do == fate.ActKeep; {
+	case keep && o.Result == fate.ResultDone:
 		r.notePublished()
 		verdictWait{s}.ask(frame.VerdictRun{Kind: core.VerdictAck})
-	case keep && o.Result == core.ResultCut: // ActKeep retries until shutdown, so being cut off is not a failure
+	case keep && o.Result == fate.ResultCut: // ActKeep retries until shutdown, so being cut off is not a failure
 		if !r.saved && !s.item.Returns() {
 			r.noteCopy(copyLost)
 			r.copy.LogLost(r.fault)
 		}
 		r.final.Kind = core.VerdictRelease
-		s.resume(core.ResultDone)
+		s.resume(fate.ResultDone)
 	default:
 		s.resume(o.Result)
 	}
 }
 
 func (w *copyWait) on(e event) {
-	s, endless := w.s, w.s.run.step.Do == core.ActKeep
+	s, endless := w.s, w.s.run.step.Do == fate.ActKeep
 	switch e {
 	case takenBack: // a message that the broker redelivers needs no copy
-		w.interrupt(core.ResultStaleReturns)
+		w.interrupt(fate.ResultStaleReturns)
 	case reassigning:
 		if s.item.Leaving() && (endless || s.item.Overdue()) {
-			w.interrupt(core.ResultCut)
+			w.interrupt(fate.ResultCut)
 		}
 	case draining:
 		if endless || s.run.copy.Loopback() && !s.run.saved { // after shutdown, nothing would read an in-process queue
-			w.interrupt(core.ResultCut)
+			w.interrupt(fate.ResultCut)
 		}
 	case abandoned:
 		s.e.Lock.After(w.task.Abandon)
 	}
 }
 
-func (w *copyWait) interrupt(r core.Result) { w.s.e.Lock.After(func() { w.task.Interrupt(r) }) }
+func (w *copyWait) interrupt(r fate.Result) { w.s.e.Lock.After(func() { w.task.Interrupt(r) }) }
 
 func (w *copyWait) listPending(p Pending, add func(Pending)) {
 	d := &w.s.decision
@@ -410,18 +410,18 @@ func (w *copyWait) listPending(p Pending, add func(Pending)) {
 // journalWait waits for the journal to write or remove a retry copy or dead letter.
 type journalWait struct{ s *Settlement }
 
-// writeJournal runs core.ActStore, core.ActPark or core.ActForget.
+// writeJournal runs fate.ActStore, fate.ActPark or fate.ActForget.
 func writeJournal(s *Settlement) (waits bool) {
 	r := &s.run
-	if r.step.Do == core.ActStore {
+	if r.step.Do == fate.ActStore {
 		if done, waits := storeLocally(s); done {
 			return waits
 		}
 	}
 	switch {
-	case r.step.Do == core.ActStore && r.copy == nil: // a replayed dead letter is still in the store
+	case r.step.Do == fate.ActStore && r.copy == nil: // a replayed dead letter is still in the store
 		return false
-	case r.step.Do == core.ActForget && r.copy.Key != "": // keep the row: the ack failed, and the redelivery may reuse it
+	case r.step.Do == fate.ActForget && r.copy.Key != "": // keep the row: the ack failed, and the redelivery may reuse it
 		return false
 	}
 	journalWait{s}.write()
@@ -432,7 +432,7 @@ func (w journalWait) write() {
 	s := w.s
 	store, action, record := s.e.o.Copies.Store(), s.run.step.Do, s.run.copy
 	reason := errtext.Fault(s.run.fault)
-	if action == core.ActStore {
+	if action == fate.ActStore {
 		record.Due = time.Now().Add(s.run.step.Delay)
 	}
 	token := s.waiter.await(w, time.Time{})
@@ -442,14 +442,14 @@ func (w journalWait) write() {
 		}
 	}
 	switch action {
-	case core.ActStore:
+	case fate.ActStore:
 		store.Save(record, func(id string, err error) {
 			if err == nil {
 				record.ID = id
 			}
 			done(err)
 		})
-	case core.ActPark:
+	case fate.ActPark:
 		store.Park(record, reason, done)
 	default:
 		store.Remove(record, done)
@@ -457,17 +457,17 @@ func (w journalWait) write() {
 }
 
 // writeResult returns the result of a step that has written to the journal.
-func writeResult(s *Settlement, err error) core.Result {
+func writeResult(s *Settlement, err error) fate.Result {
 	switch {
 	case err == nil:
-		return core.ResultDone
+		return fate.ResultDone
 	case errors.Is(err, batch.ErrWithdrawn):
-		return core.ResultStaleReturns
-	case s.run.step.Do == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
-		return core.ResultCut // reporting a failure could make the plan ack the message, and lose it
+		return fate.ResultStaleReturns
+	case s.run.step.Do == fate.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
+		return fate.ResultCut // reporting a failure could make the plan ack the message, and lose it
 	}
 	s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
-	return core.ResultFailed
+	return fate.ResultFailed
 }
 
 func (w journalWait) on(e event) {
@@ -475,7 +475,7 @@ func (w journalWait) on(e event) {
 	case takenBack:
 		w.s.run.copy.Withdraw()
 	case abandoned:
-		w.s.waiter.endWith(core.ResultCut)
+		w.s.waiter.endWith(fate.ResultCut)
 	}
 }
 
@@ -513,7 +513,7 @@ func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 // MayStore returns the most entries that the started deliveries can add to the journal. The caller holds the lock.
 func (e *Executor) MayStore() int { return max(len(e.active), e.storing) }
 
-// storeLocally runs core.ActStore if the step writes to the queue of local retries, and reports whether it does.
+// storeLocally runs fate.ActStore if the step writes to the queue of local retries, and reports whether it does.
 func storeLocally(s *Settlement) (done, waits bool) {
 	e, r := s.e, &s.run
 	var key string
@@ -523,7 +523,7 @@ func storeLocally(s *Settlement) (done, waits bool) {
 	} else if r.purpose == diverting && s.item.Rescued {
 		key = s.item.OrderKey
 	}
-	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
+	switch dead := r.step.To == fate.TargetDead && s.decision.Dead.Store; {
 	case dead && s.stored():
 		s.item.Local.Letter = letterOf(r.copy) // the dead letter replaces the journal entry when the delivery is acked
 		return true, false
@@ -531,7 +531,7 @@ func storeLocally(s *Settlement) (done, waits bool) {
 		letter := letterOf(r.copy)
 		w, _ := startLocalWait(s)
 		e.o.Local.AddDeadLetter(*letter, key, w.check, w.onWritten)
-	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
+	case r.step.To == fate.TargetRetry && s.decision.Retry.Local:
 		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key, r.step.Delay)
 		// Diverted messages are not deduplicated, so that a redelivered sequence is stored again in full.
 		// Skipping those that are still stored could make an older message run last.
@@ -585,11 +585,11 @@ func (w *localWait) onWritten(err error) {
 func (w *localWait) on(e event) {
 	switch item := w.s.item; {
 	case e == abandoned:
-		w.s.waiter.endWith(core.ResultCut)
+		w.s.waiter.endWith(fate.ResultCut)
 	case e != reassigning, w.check == nil:
-	case item.Overdue(), item.Void() == core.VoidReturns:
+	case item.Overdue(), item.Void() == fate.VoidReturns:
 		w.check.Withdraw()
-	case item.Void() == core.VoidGone:
+	case item.Void() == fate.VoidGone:
 		w.check.Lift()
 	}
 }

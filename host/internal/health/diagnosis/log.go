@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // endsAfter is how long a problem must be absent before its end is logged, so that a flapping
@@ -58,7 +59,7 @@ func (l *Log) Update(log *slog.Logger, result *Result) {
 		if now.Sub(p.lastSeen) >= endsAfter {
 			delete(l.open, key)
 			attrs := append(key.attrs(p.critical), "duration", p.lastSeen.Sub(p.since).Round(time.Second))
-			lograte.Log(log, slog.LevelInfo, core.LogProblem, "problem has ended", attrs...)
+			lograte.Log(log, slog.LevelInfo, fate.LogProblem, "problem has ended", attrs...)
 		}
 	}
 }
@@ -81,7 +82,7 @@ func (f *Finding) log(log *slog.Logger, text string) {
 		level = slog.LevelInfo
 	}
 	attrs := append(f.logKey().attrs(f.critical()), "headline", headline)
-	lograte.Log(log, level, core.LogProblem, text, attrs...)
+	lograte.Log(log, level, fate.LogProblem, text, attrs...)
 }
 
 func (k logKey) attrs(critical bool) []any {

@@ -17,9 +17,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -202,7 +202,7 @@ func (s *Stall) log(log *slog.Logger, level slog.Level, text string, more ...any
 	add("subscription", s.Subscription)
 	add("destination", s.Destination)
 	attrs = append(attrs, "duration", time.Since(s.Since).Round(time.Second))
-	lograte.Log(log, level, core.LogStall, text, append(attrs, more...)...)
+	lograte.Log(log, level, fate.LogStall, text, append(attrs, more...)...)
 }
 
 // Name returns a destination's name for a report. The name may come from a message.

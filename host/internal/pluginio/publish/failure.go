@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -245,5 +245,5 @@ func (w *Window) logRecovery(d *destination) {
 
 func (w *Window) log(level slog.Level, d *destination, text string, attrs ...any) {
 	attrs = append([]any{"destination", errtext.Truncate(d.name, errtext.Short)}, attrs...)
-	w.mu.After(func() { lograte.Log(w.o.Log, level, core.LogDestination, text, attrs...) })
+	w.mu.After(func() { lograte.Log(w.o.Log, level, fate.LogDestination, text, attrs...) })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -65,14 +66,14 @@ type Task struct {
 	tries     uint64
 	current   *Item
 	waiter    *Waiter     // nil until the task waits for the retry rate limit
-	interrupt core.Result // the result passed to Interrupt; ResultDone if there is none
+	interrupt fate.Result // the result passed to Interrupt; ResultDone if there is none
 	outcome   Outcome
 	expected  bool // the message was added to Window.Retries
 }
 
 // Outcome is how a Task ended.
 type Outcome struct {
-	Result    core.Result
+	Result    fate.Result
 	Fault     *core.Fault // the fault of the last try
 	Unrouted  bool        // confirmed, but the destination has no reader
 	Outage    bool        // the task ended because of an outage; see Task.LeaveOutages
@@ -106,7 +107,7 @@ func (t *Task) Start() {
 
 // Interrupt ends the task with r instead of sending again. A try that the plugin
 // already has may still succeed.
-func (t *Task) Interrupt(r core.Result) {
+func (t *Task) Interrupt(r fate.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.interrupt = r
@@ -123,7 +124,7 @@ func (t *Task) Abandon() {
 		t.outcome.MaybeSent = true
 	}
 	if t.state != taskDone {
-		t.finish(core.ResultCut)
+		t.finish(fate.ResultCut)
 	}
 }
 
@@ -172,15 +173,15 @@ func (t *Task) onReceipt(r frame.Receipt) {
 	switch refused := r.Status == frame.ReceiptRefused; {
 	case r.Status == frame.ReceiptConfirmed:
 		t.outcome.Unrouted = r.Unrouted
-		t.finish(core.ResultDone)
+		t.finish(fate.ResultDone)
 	case t.leavesOutage(r):
-		t.finish(core.ResultTransient)
+		t.finish(fate.ResultTransient)
 	case t.Deadline.IsZero(), refused && r.Fault != nil && r.Fault.Transient:
 		t.backOff(t.takesTurn(r))
 	case refused:
-		t.finish(core.ResultRefused)
+		t.finish(fate.ResultRefused)
 	case !t.ResendUnknown:
-		t.finish(core.ResultUnknown)
+		t.finish(fate.ResultUnknown)
 	default:
 		t.outcome.Resent++
 		t.backOff(t.takesTurn(r))
@@ -209,7 +210,7 @@ func (t *Task) takesTurn(r frame.Receipt) bool {
 
 // backOff schedules the next try. The last one comes shortly before the deadline.
 func (t *Task) backOff(takeTurn bool) {
-	if t.interrupt != core.ResultDone {
+	if t.interrupt != fate.ResultDone {
 		t.finish(t.interrupt)
 		return
 	}
@@ -225,7 +226,7 @@ func (t *Task) backOff(takeTurn bool) {
 	if !t.Deadline.IsZero() && next.After(t.Deadline) {
 		next = t.Deadline.Add(-MinTry)
 		if !now.Before(next) || now.Add(asked).After(next) {
-			t.finish(core.ResultTransient)
+			t.finish(fate.ResultTransient)
 			return
 		}
 	}
@@ -265,7 +266,7 @@ func (t *Task) fire() {
 	case t.state == taskIdle:
 		t.try()
 	case t.state == taskAwaitingTurn:
-		t.finish(core.ResultTransient)
+		t.finish(fate.ResultTransient)
 	default:
 		t.onTimeout()
 	}
@@ -288,9 +289,9 @@ func (t *Task) onTimeout() {
 	case t.Deadline.IsZero():
 		t.backOff(t.takesTurn(r))
 	case t.leavesOutage(r) || unsent || t.ResendUnknown:
-		t.finish(core.ResultTransient)
+		t.finish(fate.ResultTransient)
 	default:
-		t.finish(core.ResultUnknown)
+		t.finish(fate.ResultUnknown)
 	}
 }
 
@@ -303,14 +304,14 @@ func (t *Task) enter(state taskState, until time.Time) {
 	}
 }
 
-func (t *Task) finish(r core.Result) {
+func (t *Task) finish(r fate.Result) {
 	t.enter(taskDone, time.Time{})
 	t.outcome.Result = r
-	if sent := r == core.ResultDone && !t.outcome.Unrouted || r == core.ResultUnknown; t.expected && !sent {
+	if sent := r == fate.ResultDone && !t.outcome.Unrouted || r == fate.ResultUnknown; t.expected && !sent {
 		t.Window.retries.Remove(FingerprintOf(t.Message.Message.Payload))
 	}
 	if t.waiter != nil {
-		t.mu.After(func() { t.waiter.End(r == core.ResultDone) })
+		t.mu.After(func() { t.waiter.End(r == fate.ResultDone) })
 	}
 	t.mu.After(func() { t.Done(t.outcome) })
 }

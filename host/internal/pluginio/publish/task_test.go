@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -45,7 +46,7 @@ func TestTaskWaitsOnlyWhileEarlierPublishesGetReceipts(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		stream := manualStream{make(chan uint64), ctx.Done()}
 		w.Attach(stream, 1, cancel)
-		results := make(chan core.Result, tasks)
+		results := make(chan fate.Result, tasks)
 		for range tasks {
 			task := &Task{
 				Window: w, Clock: alarms, Message: frame.Outgoing{Message: core.Message{Name: "events"}},
@@ -61,9 +62,9 @@ func TestTaskWaitsOnlyWhileEarlierPublishesGetReceipts(t *testing.T) {
 			}
 		}
 		for n := 1; n <= tasks; n++ {
-			want := core.ResultDone
+			want := fate.ResultDone
 			if n == unanswered+1 { // the unanswered publish times out only after the next one is confirmed
-				want = core.ResultTransient
+				want = fate.ResultTransient
 			}
 			if got := <-results; got != want {
 				t.Errorf("result %d: got %v, want %v", n, got, want)

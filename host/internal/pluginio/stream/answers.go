@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -101,10 +101,10 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 	default:
 		a.forget(i)
 		c.requeues.answered(id)
-		result := core.ResultDone
+		result := fate.ResultDone
 		if r.Status != frame.SettleDone {
 			c.source.status.Failed++
-			result = core.ResultFailed
+			result = fate.ResultFailed
 			if r.Status == frame.SettleStale {
 				result = i.staleResult()
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -101,7 +102,7 @@ func (c *conn) detach(cause error) {
 	for i := c.window.first; i != nil; i = i.next {
 		switch {
 		case !i.awaited:
-		case i.Void() == core.VoidLive && !c.out.hasVerdict(i.ID) && i.Watcher.AssumeSettled():
+		case i.Void() == fate.VoidLive && !c.out.hasVerdict(i.ID) && i.Watcher.AssumeSettled():
 			assumed++
 		default:
 			i.Watcher.Answered(i.staleResult(), nil)
@@ -116,7 +117,7 @@ func (c *conn) detach(cause error) {
 			s.o.Log.Debug("stream detached", "plugin", c.Plugin, "generation", c.Number, "error", cause)
 		}
 		if assumed > 0 {
-			lograte.Log(s.o.Log, slog.LevelWarn, core.LogDouble,
+			lograte.Log(s.o.Log, slog.LevelWarn, fate.LogDouble,
 				"plugin was lost before it confirmed acks; their retries go ahead, so duplicates are possible",
 				"generation", c.Number, "count", assumed)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -96,7 +97,7 @@ func (s *Source) HandOverAll() {
 func (c *conn) beginHandovers(match func(*Item) bool) map[string]*handover {
 	handovers := make(map[string]*handover)
 	for i := c.window.first; i != nil; i = i.next {
-		if i.Void() != core.VoidLive || !i.Returns() || !match(i) {
+		if i.Void() != fate.VoidLive || !i.Returns() || !match(i) {
 			continue
 		}
 		if i.Outlasts() && !time.Now().Before(i.handover.deadline) { // its earlier handover is over
@@ -165,7 +166,7 @@ func (i *Item) mayStay() bool { return i.scope == "" && i.Caps.Refunds && extend
 // Outlasts reports whether an overdue item keeps its lease until its cancelled handler returns, so that no other
 // replica runs it meanwhile. Call RefundOutlasting then.
 func (i *Item) Outlasts() bool {
-	return i.Overdue() && i.running && i.mayStay() && i.Origin == FromPlugin && i.Void() == core.VoidLive
+	return i.Overdue() && i.running && i.mayStay() && i.Origin == FromPlugin && i.Void() == fate.VoidLive
 }
 
 // RefundOutlasting returns an item that Outlasts to its source, and ignores any later verdict for it.

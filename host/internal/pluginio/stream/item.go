@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -45,7 +46,7 @@ type Item struct {
 	index int               // the delivery's index in the frame
 	scope string
 	key   publish.Fingerprint // identifies the message when it returns after a requeue
-	void  atomic.Uint32       // a core.Void
+	void  atomic.Uint32       // a fate.Void
 
 	handover *handover // nil unless its scope is being handed over
 	revoked  bool      // the item is void, and its key may have gone to another replica
@@ -77,7 +78,7 @@ type Watcher interface {
 	// Voided reports that the delivery ended without a verdict.
 	Voided()
 	// Answered gives the result of Ask.
-	Answered(r core.Result, f *core.Fault)
+	Answered(r fate.Result, f *core.Fault)
 	// AssumeSettled reports that the plugin died after it was sent the verdict of Ask.
 	// If it returns false, Answered follows with a stale result.
 	AssumeSettled() bool
@@ -90,15 +91,15 @@ func (i *Item) Delivery() *frame.Delivery { return &i.frame.Items[i.index] }
 func (i *Item) Generation() uint64 { return i.conn.Number }
 
 // Void says whether the delivery has ended without a verdict.
-func (i *Item) Void() core.Void { return core.Void(i.void.Load()) }
+func (i *Item) Void() fate.Void { return fate.Void(i.void.Load()) }
 
 // Taken reports whether another consumer may already be handling the message.
 func (i *Item) Taken() bool { return i.taken && i.revoked }
 
 // Returns reports whether the broker redelivers the message if it gets no verdict.
 func (i *Item) Returns() bool {
-	if v := i.Void(); v != core.VoidLive {
-		return v == core.VoidReturns
+	if v := i.Void(); v != fate.VoidLive {
+		return v == fate.VoidReturns
 	}
 	return i.Caps.Unsettled != core.UnsettledLost
 }
@@ -117,7 +118,7 @@ func (i *Item) String() string {
 // late because the broker is redelivering the message.
 func (i *Item) Settle(v frame.VerdictRun) bool {
 	switch i.Void() {
-	case core.VoidLive:
+	case fate.VoidLive:
 		if i.Origin != FromPlugin {
 			i.Local.Verdict = v
 			break
@@ -131,7 +132,7 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 		if c := i.Caps; v.Kind == core.VerdictRelease && c.Ack == core.AckSingle && c.Requeue == core.RequeueNone && c.Unsettled != core.UnsettledOnTimeout {
 			i.conn.source.status.Unacked++
 		}
-	case core.VoidReturns:
+	case fate.VoidReturns:
 		i.conn.source.status.Failed++
 		return false
 	}
@@ -140,13 +141,13 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 
 // Ask sends a verdict whose answer goes to the Watcher. If the item is void or local
 // it sends nothing and returns the result.
-func (i *Item) Ask(v frame.VerdictRun) (r core.Result, sent bool) {
-	if i.Void() != core.VoidLive {
+func (i *Item) Ask(v frame.VerdictRun) (r fate.Result, sent bool) {
+	if i.Void() != fate.VoidLive {
 		return i.staleResult(), false
 	}
 	if i.Origin != FromPlugin {
 		i.Settle(v)
-		return core.ResultDone, false
+		return fate.ResultDone, false
 	}
 	i.awaited, v.WantResult = true, true
 	i.conn.answers.awaited[i.ID] = i
@@ -158,14 +159,14 @@ func (i *Item) Ask(v frame.VerdictRun) (r core.Result, sent bool) {
 // GiveBack releases a message that the broker will redeliver, and ignores any later
 // verdict for it. It does nothing to other messages.
 func (i *Item) GiveBack() {
-	if i.Void() == core.VoidLive && i.Returns() && !i.awaited {
+	if i.Void() == fate.VoidLive && i.Returns() && !i.awaited {
 		i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 		i.markGivenBack()
 	}
 }
 
 func (i *Item) markGivenBack() {
-	i.void.Store(uint32(core.VoidReturns))
+	i.void.Store(uint32(fate.VoidReturns))
 	i.revoked = true
 	i.conn.window.refund(i) // the plugin does not wait for the item to be recycled
 }
@@ -208,7 +209,7 @@ func (i *Item) Redeliver() {
 func (i *Item) Replace() *Item {
 	c := i.conn
 	next := &Item{ID: i.ID, Received: i.Received, Caps: i.Caps, OrderKey: i.OrderKey, conn: c, frame: i.frame, index: i.index}
-	next.void.Store(uint32(core.VoidGone))
+	next.void.Store(uint32(fate.VoidGone))
 	i.frame.Retain(1)
 	i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 	i.markGivenBack()
@@ -239,8 +240,8 @@ func (i *Item) Recycle() {
 		c.answers.forget(i)
 	}
 	c.closeIfDone()
-	if i.Void() != core.VoidLive {
-		i.void.Store(uint32(core.VoidLive))
+	if i.Void() != fate.VoidLive {
+		i.void.Store(uint32(fate.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
 	i.Rescued, i.Requeued, i.revoked, i.taken, i.settled, i.running = false, false, false, false, false, false
@@ -248,12 +249,12 @@ func (i *Item) Recycle() {
 }
 
 func (i *Item) markVoid(returns bool) {
-	if i.Void() != core.VoidLive {
+	if i.Void() != fate.VoidLive {
 		return
 	}
-	state := core.VoidGone
+	state := fate.VoidGone
 	if returns {
-		state = core.VoidReturns
+		state = fate.VoidReturns
 	}
 	i.void.Store(uint32(state))
 	i.revoked = returns && i.conn.seek == nil // a seek does not reassign keys, and must not cancel a handler that waits for the seek
@@ -263,9 +264,9 @@ func (i *Item) markVoid(returns bool) {
 	}
 }
 
-func (i *Item) staleResult() core.Result {
+func (i *Item) staleResult() fate.Result {
 	if i.Returns() {
-		return core.ResultStaleReturns
+		return fate.ResultStaleReturns
 	}
-	return core.ResultStaleGone
+	return fate.ResultStaleGone
 }

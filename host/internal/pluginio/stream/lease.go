@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -76,7 +77,7 @@ func (s *Source) extendLeases() {
 		}
 		if by, age := extension(i.Caps), now.Sub(i.Received); i.extendAt-age <= by/earlyShare {
 			i.extendAt = age + by/2
-			if i.extensions < maxExtensions && i.Void() == core.VoidLive {
+			if i.extensions < maxExtensions && i.Void() == fate.VoidLive {
 				i.extensions++
 				c.answers.awaited[i.ID] = i
 				i.Settle(frame.VerdictRun{Kind: core.VerdictExtend, Hold: by, WantResult: true})
@@ -100,7 +101,7 @@ func (i *Item) Overstays() bool {
 
 // Refundable reports whether Refund may be called, provided that no handler has started the item.
 func (i *Item) Refundable() bool {
-	return i.Caps.Refunds && i.Origin == FromPlugin && i.Past == nil && i.Void() == core.VoidLive
+	return i.Caps.Refunds && i.Origin == FromPlugin && i.Past == nil && i.Void() == fate.VoidLive
 }
 
 // Refund returns the message to the source, which does not count this delivery.

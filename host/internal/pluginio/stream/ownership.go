@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -113,7 +114,7 @@ func (i *Item) OwnedUntil() (until time.Time, limited bool) {
 		return time.Time{}, false
 	case i.Origin != FromPlugin && i.Local.LeasedUntil != nil:
 		return i.Local.LeasedUntil(), true
-	case !i.conn.ownership.required, i.Void() == core.VoidGone:
+	case !i.conn.ownership.required, i.Void() == fate.VoidGone:
 		return time.Time{}, false
 	case i.revoked:
 		return time.Time{}, true
@@ -141,7 +142,7 @@ func (c *conn) onOwnership(m *transportpb.Ownership) error {
 	if f := errtext.SanitizeFault(convert.ToFault(m.GetFault())); f != nil && !o.logged && s.Unconfirmed() {
 		o.logged = true
 		c.mu.After(func() {
-			lograte.Log(s.o.Log, slog.LevelWarn, core.LogReassigned,
+			lograte.Log(s.o.Log, slog.LevelWarn, fate.LogReassigned,
 				"prefetched messages wait until the broker confirms that they still belong to this replica", "error", errtext.Fault(f))
 		})
 	}

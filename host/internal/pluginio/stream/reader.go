@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -153,7 +154,7 @@ func (c *conn) onVoid(v *transportpb.Void) {
 	returning := make(map[string]uint64) // by ordering key, the first delivery that the broker will redeliver
 	for i := c.window.first; i != nil; i = i.next {
 		if v.GetAll() || i.ID >= first && i.ID-first < count || count == 0 && i.scope == v.GetScope() {
-			if v.GetReturns() && i.OrderKey != "" && i.Void() == core.VoidLive && returning[i.OrderKey] == 0 {
+			if v.GetReturns() && i.OrderKey != "" && i.Void() == fate.VoidLive && returning[i.OrderKey] == 0 {
 				returning[i.OrderKey] = i.ID
 			}
 			i.taken = i.taken || v.GetReassigned()
@@ -196,7 +197,7 @@ func (c *conn) onEnded(e *transportpb.Ended) {
 	c.sink.Wake()
 	c.mu.Notify()
 	c.mu.After(func() {
-		lograte.Log(s.o.Log, slog.LevelDebug, core.LogEnd, "subscription ended",
+		lograte.Log(s.o.Log, slog.LevelDebug, fate.LogEnd, "subscription ended",
 			"plugin", c.Plugin, "generation", c.Number, "error", errtext.Fault(f))
 	})
 }

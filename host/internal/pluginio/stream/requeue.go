@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -106,7 +107,7 @@ func (c *conn) onRequeuesPassed() {
 	}
 	if len(q.overflow) > 0 && time.Since(s.fullLogged) >= time.Minute {
 		s.fullLogged = time.Now()
-		c.mu.After(func() { lograte.Log(s.o.Log, slog.LevelWarn, core.LogFull, DelaysFull.String()) })
+		c.mu.After(func() { lograte.Log(s.o.Log, slog.LevelWarn, fate.LogFull, DelaysFull.String()) })
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -111,7 +111,7 @@ func (c *conn) voidBefore(next uint64, rewound bool) {
 	c.source.expectMore()
 	c.sink.Sweep(func(i *Item) {
 		if i.conn == c && i.ID < next && (rewound || i.Past == nil) { // an item with a Past is a retry, which counts as started
-			i.void.Store(uint32(core.VoidReturns))
+			i.void.Store(uint32(fate.VoidReturns))
 			c.window.refund(i)
 		}
 	})

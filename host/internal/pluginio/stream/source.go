@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -146,8 +147,8 @@ type Source struct {
 func NewSource(o Options) *Source {
 	s := &Source{
 		o: o, status: Status{Since: time.Now()},
-		reports:  lograte.NewLimiter(o.Log, o.Clock, core.LogStream, ReportBurst),
-		failures: lograte.NewLimiter(o.Log, o.Clock, core.LogUnsettled, 1),
+		reports:  lograte.NewLimiter(o.Log, o.Clock, fate.LogStream, ReportBurst),
+		failures: lograte.NewLimiter(o.Log, o.Clock, fate.LogUnsettled, 1),
 	}
 	s.onRecycle = func() {}
 	s.leases.alarm.Fire = s.extendLeases

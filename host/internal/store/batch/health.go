@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Health records whether a journal works, and logs each change. It is safe for concurrent use.
@@ -23,10 +23,10 @@ type Health struct {
 func (h *Health) Set(err error) {
 	if err == nil {
 		if h.err.Swap(nil) != nil {
-			lograte.Log(h.Log, slog.LevelInfo, core.LogJournal, h.Recovered)
+			lograte.Log(h.Log, slog.LevelInfo, fate.LogJournal, h.Recovered)
 		}
 	} else if h.err.Swap(new(err)) == nil {
-		lograte.Log(h.Log, slog.LevelError, core.LogJournal, h.Failed, "error", err)
+		lograte.Log(h.Log, slog.LevelError, fate.LogJournal, h.Failed, "error", err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // crowdedWait is how long a record may keep its claim without progress while there is no room to
@@ -39,7 +40,7 @@ func (s *Scheduler) interruptFailing(window *publish.Window) {
 			continue
 		}
 		if since := window.FailingSince(r.Out.Message.Name); !since.IsZero() && time.Since(since) >= timeout {
-			s.mu.After(func() { t.Interrupt(core.ResultTransient) })
+			s.mu.After(func() { t.Interrupt(fate.ResultTransient) })
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -124,16 +125,16 @@ func (w *world) start(t *testing.T) *process {
 	p.Scheduler = New(Options{
 		Logger: log, Clock: timers, Store: store, PublishWindows: func(e string) *publish.Window { return boxes[e] },
 		Reader: func(*Record) Reader { return &p.reader },
-		Route: func(r *Record) core.Route {
+		Route: func(r *Record) fate.Route {
 			switch r.Out.Message.Name {
 			case "gone":
-				return core.Route{State: core.RouteRefused}
+				return fate.Route{State: fate.RouteRefused}
 			case "back", "elsewhere":
-				return core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainTransport}, Drops: true, Returns: r.Out.Message.Name == "back"}
+				return fate.Route{State: fate.RouteOpen, Caps: core.Publishing{Retains: core.RetainTransport}, Drops: true, Returns: r.Out.Message.Name == "back"}
 			case "loop":
-				return core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainProcess}}
+				return fate.Route{State: fate.RouteOpen, Caps: core.Publishing{Retains: core.RetainProcess}}
 			}
-			return core.Route{State: core.RouteOpen, Caps: core.Publishing{Retains: core.RetainTransport}}
+			return fate.Route{State: fate.RouteOpen, Caps: core.Publishing{Retains: core.RetainTransport}}
 		},
 	})
 	p.close = sync.OnceFunc(func() {

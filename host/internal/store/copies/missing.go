@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -114,7 +115,7 @@ func (p *pacer) resend(l *lane) {
 		case a.idle >= maxIdle && a.resent+1 >= maxPublishes:
 			p.close(t)
 			p.mu.After(func() {
-				r.logFailure(slog.LevelWarn, core.LogUnrouted, "copy is lost: the broker does not deliver it", &core.Fault{
+				r.logFailure(slog.LevelWarn, fate.LogUnrouted, "copy is lost: the broker does not deliver it", &core.Fault{
 					Code: core.FaultNotFound, Message: fmt.Sprintf("published %d times; it has expired, or the broker filters it", a.resent+1),
 				})
 				p.s.remove(r, func() {})

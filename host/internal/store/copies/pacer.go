@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -81,7 +82,7 @@ func (p *pacer) init(s *Scheduler) {
 }
 
 // add takes a due record, or returns false if its destination needs no pacing.
-func (p *pacer) add(r *Record, route *core.Route) bool {
+func (p *pacer) add(r *Record, route *fate.Route) bool {
 	token, sent := strings.CutPrefix(r.Reason, sentBeforeShutdown)
 	if sent {
 		r.Reason = ""

@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -82,7 +83,7 @@ func (s *Scheduler) Reserve(o *Sender, size int64) bool {
 		if time.Since(o.refused) >= fullLogInterval {
 			o.refused = time.Now()
 			s.mu.After(func() {
-				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, Full.Reason, "fix", Full.Fix)
+				lograte.Log(o.Log, slog.LevelWarn, fate.LogFull, Full.Reason, "fix", Full.Fix)
 			})
 		}
 		return false

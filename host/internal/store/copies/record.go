@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -78,7 +79,7 @@ type Outcome struct {
 
 // Published reports whether the message counts as sent.
 func (o Outcome) Published() bool {
-	return o.Result == core.ResultDone || o.Result == core.ResultUnknown
+	return o.Result == fate.ResultDone || o.Result == fate.ResultUnknown
 }
 
 // Withdraw lets a Store skip saving the record, because the broker has taken the message back.
@@ -105,7 +106,7 @@ func (r *Record) LogUnrouted() {
 		"message_id", r.Out.Message.ID(), "attempt", r.Attempt, "destination", r.Destination().String())
 }
 
-func (r *Record) logFailure(level slog.Level, code core.LogCode, text string, f *core.Fault) {
+func (r *Record) logFailure(level slog.Level, code fate.LogCode, text string, f *core.Fault) {
 	lograte.Log(r.Sender.Log, level, code, text, r.failureAttrs(f)...)
 }
 
@@ -118,7 +119,7 @@ func (r *Record) failureAttrs(f *core.Fault) []any {
 
 // LogLost logs that the record could not be published and is not stored anywhere.
 func (r *Record) LogLost(f *core.Fault) {
-	r.logFailure(slog.LevelError, core.LogLost, "copy could not be published; the message is lost", f)
+	r.logFailure(slog.LevelError, fate.LogLost, "copy could not be published; the message is lost", f)
 }
 
 // Sender is the subscription that records come from.
@@ -138,7 +139,7 @@ type Sender struct {
 
 // LogAbandoned logs that shutdown lost n of the sender's copies.
 func (o *Sender) LogAbandoned(n int) {
-	lograte.Log(o.Log, slog.LevelWarn, core.LogAbandoned, fmt.Sprintf("shutdown abandoned %d retries or dead letters", n), "count", n)
+	lograte.Log(o.Log, slog.LevelWarn, fate.LogAbandoned, fmt.Sprintf("shutdown abandoned %d retries or dead letters", n), "count", n)
 }
 
 // Count is a number of records of one subscription.

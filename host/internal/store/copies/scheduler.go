@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -44,7 +45,7 @@ type Options struct {
 	Store Store
 	// Route looks up the destination of a record from the Store. It returns
 	// RouteNone if the plugin does not answer.
-	Route func(r *Record) core.Route
+	Route func(r *Record) fate.Route
 	// Reader returns the subscription that receives a record whose route has Returns set.
 	Reader func(r *Record) Reader
 }
@@ -98,8 +99,8 @@ func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
 		log = log.With("endpoint", endpoint, "subscription", subscription)
 		s.senders[key] = &Sender{
 			Endpoint: endpoint, Subscription: subscription, Log: log,
-			unrouted: lograte.NewLimiter(log, s.o.Clock, core.LogUnrouted, 1),
-			parks:    lograte.NewLimiter(log, s.o.Clock, core.LogCopy, parkLogBurst),
+			unrouted: lograte.NewLimiter(log, s.o.Clock, fate.LogUnrouted, 1),
+			parks:    lograte.NewLimiter(log, s.o.Clock, fate.LogCopy, parkLogBurst),
 		}
 	}
 	return s.senders[key]
@@ -135,9 +136,9 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 func (s *Scheduler) Restore(r *Record) {
 	r.Sender = s.Sender(r.Sender.Endpoint, r.Sender.Subscription)
 	route := s.o.Route(r)
-	if route.State != core.RouteOpen {
+	if route.State != fate.RouteOpen {
 		fault := &core.Fault{Code: core.FaultNotFound, Message: fmt.Sprintf("%s is no longer a valid destination", r.Destination())}
-		if route.State == core.RouteNone {
+		if route.State == fate.RouteNone {
 			fault = &core.Fault{Code: core.FaultUnavailable, Message: fmt.Sprintf("endpoint %q does not answer", r.Endpoint)}
 		}
 		s.park(r, fault, func() {})
@@ -211,7 +212,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	return t
 }
 
-// onPublished removes, parks or logs a record after its delayed publish, as core.BuildPlan would.
+// onPublished removes, parks or logs a record after its delayed publish, as fate.BuildPlan would.
 func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
 	o.Kept = saved && !o.Published()
@@ -222,7 +223,7 @@ func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	switch {
 	case o.Published() && saved && !r.returns():
 		s.remove(r, finish)
-	case o.Published(), o.Result == core.ResultCut:
+	case o.Published(), o.Result == fate.ResultCut:
 		finish()
 	case saved:
 		s.park(r, cmp.Or(o.Fault, errCrowded), finish)
@@ -235,7 +236,7 @@ func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 func (s *Scheduler) remove(r *Record, then func()) {
 	s.o.Store.Remove(r, func(err error) {
 		if err != nil {
-			lograte.Log(r.Sender.Log, slog.LevelWarn, core.LogDouble,
+			lograte.Log(r.Sender.Log, slog.LevelWarn, fate.LogDouble,
 				"journal row was not removed; its copy is published again after a restart", "row", r.ID, "error", err)
 		}
 		then()
@@ -244,7 +245,7 @@ func (s *Scheduler) remove(r *Record, then func()) {
 
 // park parks r in the store. It ignores a failed write, since the saved row is still there.
 func (s *Scheduler) park(r *Record, f *core.Fault, then func()) {
-	r.Sender.parks.Warn("copy could not be published", append(r.failureAttrs(f), "then", core.ActPark.String())...)
+	r.Sender.parks.Warn("copy could not be published", append(r.failureAttrs(f), "then", fate.ActPark.String())...)
 	s.o.Store.Park(r, errtext.Fault(f), func(error) { then() })
 }
 
@@ -256,7 +257,7 @@ func (s *Scheduler) finish(r *Record, o Outcome) {
 	defer s.mu.Unlock()
 	delete(s.tasks, r)
 	s.count(r, -1)
-	if o.Result == core.ResultCut && !o.Kept {
+	if o.Result == fate.ResultCut && !o.Kept {
 		r.Sender.lost++
 	}
 	s.setAlarm()

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // These constants set how long before the shutdown deadline the waiting records are published early.
@@ -79,7 +80,7 @@ func (s *Scheduler) publishEarly() {
 		heap.Init(&s.waiting)
 		s.setAlarm()
 		s.mu.After(func() {
-			lograte.Log(s.o.Logger, slog.LevelWarn, core.LogEarly, "shutdown is about to time out; publishing waiting retries early",
+			lograte.Log(s.o.Logger, slog.LevelWarn, fate.LogEarly, "shutdown is about to time out; publishing waiting retries early",
 				"count", n, "fix", addJournal+" to keep their delays")
 		})
 	}
@@ -115,7 +116,7 @@ func (s *Scheduler) enter(p phase) {
 		if s.phase == phaseAborted {
 			s.mu.After(t.Abandon)
 		} else if s.abandons(r) {
-			s.mu.After(func() { t.Interrupt(core.ResultCut) })
+			s.mu.After(func() { t.Interrupt(fate.ResultCut) })
 		}
 	}
 }
@@ -125,7 +126,7 @@ func (s *Scheduler) abandons(r *Record) bool {
 	return s.phase == phaseAborted || s.phase >= phaseDraining && (r.ID != "" || r.Loopback())
 }
 
-func (s *Scheduler) abandon(r *Record) { s.onPublished(r, publish.Outcome{Result: core.ResultCut}) }
+func (s *Scheduler) abandon(r *Record) { s.onPublished(r, publish.Outcome{Result: fate.ResultCut}) }
 
 func (s *Scheduler) reportLost() []Count {
 	return s.counts(func(o *Sender) int {

@@ -9,11 +9,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const loadBatch = 256
@@ -46,7 +46,7 @@ func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
 		for more {
 			var err error
 			if more, err = w.loadBatch(w.loading, to); err != nil && w.loading.Err() == nil {
-				lograte.Log(w.health.Log, slog.LevelError, core.LogJournal, "stored retries cannot be read; they are published after the next restart", "error", err)
+				lograte.Log(w.health.Log, slog.LevelError, fate.LogJournal, "stored retries cannot be read; they are published after the next restart", "error", err)
 			}
 		}
 	})

@@ -23,9 +23,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Limit is the number of crashes after which a message is dead-lettered. With a lower limit,
@@ -128,7 +128,7 @@ func (g *Guard) OnHeartbeat() {
 
 func (g *Guard) raiseAlert() {
 	g.alert.Store(newAlert())
-	lograte.Log(g.log, slog.LevelInfo, core.LogCrash,
+	lograte.Log(g.log, slog.LevelInfo, fate.LogCrash,
 		"an earlier run did not shut down, or a replica has gone silent; looking for a message that crashes the host")
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // Watch finds and isolates the suspects of one subscription.
@@ -117,7 +118,7 @@ func (w *Watch) Enter(ctx context.Context) (leave func(), err error) {
 
 // EnterAlone is Enter for a message that must run alone.
 func (w *Watch) EnterAlone(ctx context.Context, messageID string) (leave func(), err error) {
-	lograte.Log(w.g.log, slog.LevelWarn, core.LogCrash, "a message that may crash the host must run alone; all other handlers wait",
+	lograte.Log(w.g.log, slog.LevelWarn, fate.LogCrash, "a message that may crash the host must run alone; all other handlers wait",
 		"endpoint", w.at.Endpoint, "subscription", w.at.Name, "message_id", messageID)
 	return w.g.gate.enterAlone(ctx)
 }

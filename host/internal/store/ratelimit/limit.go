@@ -14,11 +14,11 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
@@ -196,10 +196,10 @@ func (l *limit) refill(ctx context.Context, n int) bool {
 
 	switch {
 	case err != nil && previous == nil:
-		lograte.Log(l.log, slog.LevelWarn, core.LogJournal,
+		lograte.Log(l.log, slog.LevelWarn, fate.LogJournal,
 			"cannot reach a shared rate limit; its subscriptions wait, and a shutdown applies it to this replica alone", "error", err)
 	case err == nil && previous != nil:
-		lograte.Log(l.log, slog.LevelInfo, core.LogJournal, "shared rate limit works again")
+		lograte.Log(l.log, slog.LevelInfo, fate.LogJournal, "shared rate limit works again")
 	}
 	return len(permits) > 0
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -80,7 +81,7 @@ func isDelayed(m *stored.Outgoing) bool { return m.Due.After(time.Now()) }
 
 // stopsLane reports whether a failed message stays in the outbox and blocks the later ones.
 // Window.Blame decides what counts as an outage.
-func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
+func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == fate.ResultCut }
 
 // publishSerially publishes the messages one at a time.
 func (l *lane) publishSerially(messages []*stored.Outgoing) {
@@ -90,7 +91,7 @@ func (l *lane) publishSerially(messages []*stored.Outgoing) {
 			continue
 		}
 		switch o := l.send(m)[0]; {
-		case o.Result == core.ResultDone:
+		case o.Result == fate.ResultDone:
 			l.finish(m, time.Time{})
 		case stopsLane(o):
 			l.stop(m, o)
@@ -138,7 +139,7 @@ func (l *lane) publishChains(messages []*stored.Outgoing) {
 		messages = messages[len(chain):]
 		for i, o := range l.send(chain...) {
 			switch {
-			case o.Result == core.ResultDone:
+			case o.Result == fate.ResultDone:
 				l.finish(chain[i], time.Time{})
 			case stopsLane(o):
 				// The later messages are also sent again, so that this one does not arrive last.
@@ -167,7 +168,7 @@ func (l *lane) park(m *stored.Outgoing, cause *core.Fault) {
 	l.finish(m, time.Now().Add(parkDelay))
 	to := core.Destination{Endpoint: l.p.Name, Name: m.Copy.To.Name}
 	l.p.r.parks.Warn("outbox message could not be published",
-		"message_id", m.Copy.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
+		"message_id", m.Copy.Message.ID(), "destination", to.String(), "error", m.Reason, "then", fate.ActPark.String())
 }
 
 // finish marks m for removal from the outbox. Unless due is zero, m becomes a copy that is due then.

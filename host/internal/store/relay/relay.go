@@ -23,6 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // parkLogBurst is how many parked messages are logged in one second.
@@ -65,7 +66,7 @@ type Relay struct {
 // New returns a relay that has not started.
 func New(o Options) *Relay {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
-	r := &Relay{Options: o, parks: lograte.NewLimiter(o.Log, o.Clock, core.LogCopy, parkLogBurst)}
+	r := &Relay{Options: o, parks: lograte.NewLimiter(o.Log, o.Clock, fate.LogCopy, parkLogBurst)}
 	r.watching, r.close = context.WithCancel(context.Background())
 	r.open, r.abandon = context.WithCancel(r.watching)
 	r.running, r.stop = context.WithCancel(r.open)

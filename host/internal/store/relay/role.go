@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // abortTimeout bounds the wait for a plugin to abort its publishes. It is no longer than a lease, so
@@ -116,7 +116,7 @@ func (ro *role) abort(unconfirmed int) {
 	if err := ro.AbortPublishes(ctx); err == nil {
 		log.Info("unconfirmed outbox messages were aborted, and will be published again")
 	} else if ro.r.watching.Err() == nil {
-		lograte.Log(log, slog.LevelWarn, core.LogCopy, "unconfirmed outbox messages could not be aborted, so duplicates may arrive after newer messages",
+		lograte.Log(log, slog.LevelWarn, fate.LogCopy, "unconfirmed outbox messages could not be aborted, so duplicates may arrive after newer messages",
 			"error", err, "fix", "use the inbox in their consumers")
 	}
 }

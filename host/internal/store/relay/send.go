@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -21,7 +22,7 @@ var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "
 func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 	p := l.p
 	if shared.IsKeyLane(l.id) && l.silent[messages[0].Copy.To.Name] {
-		return []publish.Outcome{{Result: core.ResultTransient, Outage: true, Blame: publish.BlameDestination, Fault: errSilent}}
+		return []publish.Outcome{{Result: fate.ResultTransient, Outage: true, Blame: publish.BlameDestination, Fault: errSilent}}
 	}
 	f := &flight{messages: messages, tasks: make([]*publish.Task, len(messages)), began: time.Now()}
 	outcomes := make([]publish.Outcome, len(messages))
@@ -43,7 +44,7 @@ func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 		f.tasks[i] = t
 	}
 	if p.r.running.Err() != nil || p.moving() || !p.role.lasts(l.term) || !l.term.add(f) {
-		return slices.Repeat([]publish.Outcome{{Result: core.ResultCut}}, len(messages))
+		return slices.Repeat([]publish.Outcome{{Result: fate.ResultCut}}, len(messages))
 	}
 	for _, t := range f.tasks {
 		t.Start()

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -56,7 +56,7 @@ func (t *term) remove(f *flight, outcomes []publish.Outcome) {
 	delete(t.flights, f)
 	for i, o := range outcomes {
 		id := f.messages[i].ID
-		if o.Result == core.ResultDone {
+		if o.Result == fate.ResultDone {
 			delete(t.unconfirmed, id)
 		} else if o.MaybeSent {
 			t.unconfirmed[id] = struct{}{}
@@ -103,6 +103,6 @@ func (t *term) overdueKeys() (lanes map[int64]bool, destinations map[string]bool
 // interrupt interrupts the tasks in reverse order, so that a chain has no gap.
 func interrupt(tasks []*publish.Task) {
 	for _, t := range slices.Backward(tasks) {
-		t.Interrupt(core.ResultCut)
+		t.Interrupt(fate.ResultCut)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
@@ -144,7 +143,7 @@ func TestUnmatchedMessagesAreAckedAndLogged(t *testing.T) {
 	b.send(pubrel(100))
 	want(t, "slots", b.in.State().Flight, 1)
 	want(t, "counted", b.in.Counters().LeftOver, uint64(52))
-	lines := b.log.Lines(core.LogHeld.String())
+	lines := b.log.Lines("L-HELD")
 	if len(lines) != 1 {
 		t.Fatalf("lines %q, want one", lines)
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/longshore-go/longshore/core"
 )
 
 // maxLoggedTopic limits the length of a topic in a warning.
@@ -73,7 +71,7 @@ func (w *warnings) take() []record {
 		}
 		var args []any
 		if kind == unmatched {
-			args = []any{"code", core.LogHeld.String()}
+			args = []any{"code", "L-HELD"}
 		}
 		w.add(slog.LevelWarn, eventText[kind], append(args, "topic", e.topic, "count", e.total-e.logged, "total", e.total)...)
 		e.topic, e.logged = "", e.total

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
 )
@@ -120,7 +119,7 @@ func (g *guard) onCorruptEntry(fields liblog.Fields) {
 
 func (g *guard) discarded(fields liblog.Fields, id any, reason, fix string) {
 	g.lost.Add(1)
-	g.log.Error("Pulsar message was discarded by the client library", "code", core.LogLost.String(),
+	g.log.Error("Pulsar message was discarded by the client library", "code", "L-LOST",
 		"topic", fields["topic"], "subscription", fields["subscription"], "position", id,
 		"lost", g.lost.Total(), "error", reason, "fix", fix)
 }
