@@ -14,7 +14,8 @@ import (
 // Explain describes how each handler outcome is settled under p, for each of a source's
 // capability sets. It calls [BuildPlan] and [EndingOf], so it describes the plans that the
 // host executes. If the retry destination is computed per message, Explain assumes that
-// every such destination has the capabilities of the retry route.
+// every such destination has the capabilities of the retry route. The policy and the
+// retry route must be those that [ChooseRoute] leads to.
 func Explain(p Policy, profiles []core.Capabilities, retry, dead Route, d Declared) core.Table {
 	t := core.Table{
 		Policy:   describePolicy(&p, &retry, &dead, &d),
@@ -34,7 +35,9 @@ func Explain(p Policy, profiles []core.Capabilities, retry, dead Route, d Declar
 	}
 	for i := range profiles {
 		e := explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}
-		route, guarantees := e.route(profiles), e.guarantees()
+		// ChooseRoute describes the first capability set that it gets.
+		route := ChooseRoute(p, append([]core.Capabilities{profiles[i]}, profiles...), d)
+		guarantees := e.guarantees()
 		t.Profiles = append(t.Profiles, core.Profile{
 			Source:      profiles[i].String(),
 			Delivery:    describeDeliveryGuarantee(&profiles[i]),

@@ -41,34 +41,6 @@ func profileName(profiles []core.Capabilities, i int) string {
 	}
 }
 
-// firstRetryRoute returns the route that the plan for a first failure takes.
-func (e *explainer) firstRetryRoute() core.RetryKind {
-	_, plan, _ := e.decide(e.plainRetry(), e.attemptClasses()[0])
-	switch path := plan.successPath(); {
-	case plan.Notes&NoteCap != 0, e.policy.neverRetries():
-		return core.RetryNone
-	case e.retriesLocally(path):
-		return core.RetryLocal
-	case makesCopy(path):
-		return core.RetryCopy
-	case path.has(ActRequeue):
-		return core.RetryNack
-	case e.source.Unsettled == core.UnsettledOnTimeout && path.has(ActRelease):
-		return core.RetryTimeout
-	}
-	return core.RetryNone
-}
-
-// route returns the retry route of the explainer's capability set, which is one of profiles.
-func (e *explainer) route(profiles []core.Capabilities) Choice {
-	choice := ChooseRoute(*e.policy, append([]core.Capabilities{*e.source}, profiles...), *e.declared)
-	if taken := e.firstRetryRoute(); taken != choice.Kind {
-		// The host passes the route that ChooseRoute selects, but other callers of Explain may pass another.
-		return Choice{Kind: taken, Reason: "the given policy and destinations lead to that"}
-	}
-	return choice
-}
-
 // describeRetries says how a first failure is retried, why, and who counts the attempts.
 func (e *explainer) describeRetries(route Choice) string {
 	because := ", because " + route.Reason

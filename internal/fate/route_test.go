@@ -80,10 +80,8 @@ func TestPlansTakeTheChosenRoute(t *testing.T) {
 		if choice.NoCopies {
 			retry = localStored
 		}
-		// Explain reports the route that the plan really takes.
-		got := fate.Explain(p, []core.Capabilities{source}, retry, deadRoute, d).Profiles[0]
-		if got.Route != choice.Kind || got.RouteReason != choice.Reason {
-			t.Errorf("got %s, because %s; want %+v", got.Route, got.RouteReason, choice)
+		if got := fate.RouteOfFirstPlan(p, source, retry, deadRoute, d); got != choice.Kind {
+			t.Errorf("got %s, want %+v", got, choice)
 		}
 	})
 }
