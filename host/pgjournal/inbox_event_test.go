@@ -86,7 +86,7 @@ func (n *node) commitOldMarks(marks ...string) {
 	}
 }
 
-// This test follows the recovery steps in EARLIER-BUILDS.md.
+// This test follows the recovery steps in the changelog.
 func TestEventsThatAnEarlierReleaseSkippedCanBeRecovered(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)

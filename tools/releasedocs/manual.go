@@ -32,7 +32,7 @@ type manual map[string]string
 
 // copyManual copies the manual of a release archive to dir.
 func copyManual(source fs.FS, dir, revision string) error {
-	m, err := readManual(source, revision, "LICENSE", "README.md", "CHANGELOG.md", "EARLIER-BUILDS.md", "SECURITY.md")
+	m, err := readManual(source, revision, "LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md")
 	if err != nil {
 		return err
 	}
