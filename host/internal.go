@@ -3,6 +3,8 @@
 package host
 
 import (
+	"context"
+
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
@@ -25,7 +27,7 @@ type internals struct{ host *Host }
 type linkState struct {
 	skipsDestinationCheck bool
 	runner                hostlink.Runner
-	onStarted             func()
+	onStarted             []func()
 
 	// The host's mutex guards the following fields.
 	onRun   func(hostlink.Parts)
@@ -40,7 +42,11 @@ func (i internals) LinkLike(other hostlink.Host) {
 
 func (i internals) SetRunner(run hostlink.Runner) { i.host.link.runner = run }
 
-func (i internals) OnStarted(started func()) { i.host.link.onStarted = started }
+func (i internals) RunWithApp(ctx context.Context) error { return i.host.runWithApp(ctx) }
+
+func (i internals) OnStarted(started func()) {
+	i.host.link.onStarted = append(i.host.link.onStarted, started)
+}
 
 func (i internals) OnRun(observe func(hostlink.Parts)) {
 	i.host.mu.Lock()

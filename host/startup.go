@@ -46,7 +46,7 @@ func (r *run) start(ctx context.Context) error {
 	r.bindPublishers() // this must precede the first handler call, and the host reporting ready
 	r.state.Store(stateServing)
 	r.host.setState(StateServing, nil)
-	if started := r.host.link.onStarted; started != nil {
+	for _, started := range r.host.link.onStarted {
 		started()
 	}
 	for _, s := range r.subs {

@@ -10,6 +10,8 @@ import (
 	"flag"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/host"
@@ -40,6 +42,8 @@ func main() {
 	if *budget > 0 {
 		limits = append(limits, host.WithMemoryBudget(*budget))
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	check(service.Service{Name: "orders", Journal: *journal, Options: limits, Register: func(h *host.Host) {
 		broker := h.Endpoint("broker", host.Plugin{Name: *transport, Path: *plugin}, object(*settings))
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
@@ -49,7 +53,7 @@ func main() {
 				orders.Ready()
 			}
 		}()
-	}}.Run(context.Background()))
+	}}.Run(ctx))
 }
 
 func object(text string) (m map[string]any) {

@@ -9,6 +9,8 @@ import (
 	"flag"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/jackc/pgx/v5"
 
@@ -45,7 +47,9 @@ func main() {
 	}
 
 	stopProfile := workload.Profile()
-	err := service.Service{Name: "shop", Journal: *database, Register: s.register, Setup: s.setup, Options: options}.Run(context.Background())
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := service.Service{Name: "shop", Journal: *database, Register: s.register, Setup: s.setup, Options: options}.Run(ctx)
+	stop()
 	stopProfile()
 	if err != nil {
 		log.Fatal(err)

@@ -26,7 +26,7 @@ type Options struct {
 	// Name is the service's name, which the console shows.
 	Name string
 	// Token grants full access to the API, and so to the console. It needs at least 16
-	// characters; [crypto/rand.Text] makes a good one. Without it or ReadToken, the API is disabled.
+	// characters; [crypto/rand.Text] makes a good one. Without it or ReadToken, both are disabled.
 	// Even without a journal, the API reaches the queues of the service's topics, if their transport can
 	// list them.
 	Token string
@@ -99,8 +99,8 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 		mux.Handle("GET /metrics", g.protectProbe(o.Metrics))
 	}
 	mux.Handle("/api/v1/", g.checkHost(g.authorize(proxy.identify(hidden.filter(http.StripPrefix("/api/v1", api))))))
-	// The console's static files need no token. They hold no data, and the browser needs them to send the token.
-	mux.Handle("/", g.checkHost(http.FileServerFS(console)))
+	// A request for the console's static files needs no token. They hold no data, and the browser needs them to send the token.
+	mux.Handle("/", g.checkHost(g.ifEnabled(http.FileServerFS(console))))
 	return secureHeaders(mux), nil
 }
 

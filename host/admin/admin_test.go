@@ -373,12 +373,13 @@ func TestAChangeThatFailsInTheJournalIsLogged(t *testing.T) {
 	equal(t, strings.Count(f.log.String(), "all=true count=0 error="), 2)
 }
 
-func TestEmptyTokenDisablesTheAPI(t *testing.T) {
+func TestEmptyTokenDisablesTheAPIAndTheConsole(t *testing.T) {
 	handler, err := New(host.New(), Options{})
 	must(t, err)
 	f, r := fixture{t: t, handler: handler}, request("GET /api/v1/status")
 	r.Header.Set("Authorization", "Bearer ")
 	f.expect(r, 403, "the API is disabled")
+	f.expect(request("GET /"), 403, "and the console with it")
 }
 
 func TestCrossSiteChangesAreRefused(t *testing.T) {

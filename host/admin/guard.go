@@ -90,10 +90,8 @@ func (g *guard) protectProbe(next http.Handler) http.Handler {
 // so a new route that changes something needs no check of its own.
 func (g *guard) authorize(next http.Handler) http.Handler {
 	origins := http.NewCrossOriginProtection()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return g.ifEnabled(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case g.token == "" && g.readToken == "":
-			writeError(w, errorf(http.StatusForbidden, "the API is disabled: start the service with LONGSHORE_ADMIN_TOKEN (Options.Token in Go)"))
 		case origins.Check(r) != nil:
 			writeError(w, errorf(http.StatusForbidden, "cross-origin requests are not allowed: use the console on this server; a proxy must pass on the Host header, with its port"))
 		case hasToken(r, g.token):
@@ -105,6 +103,16 @@ func (g *guard) authorize(next http.Handler) http.Handler {
 		default:
 			writeError(w, errorf(http.StatusForbidden, "this token is read-only: use the full admin token"))
 		}
+	}))
+}
+
+// ifEnabled refuses every request if the service has no token.
+func (g *guard) ifEnabled(next http.Handler) http.Handler {
+	if g.token != "" || g.readToken != "" {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		writeError(w, errorf(http.StatusForbidden, "the API is disabled, and the console with it: start the service with LONGSHORE_ADMIN_TOKEN (Options.Token in Go)"))
 	})
 }
 

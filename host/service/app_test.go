@@ -82,7 +82,7 @@ func (a *application) run() {
 	a.t.Helper()
 	var ctx context.Context
 	ctx, a.stop = context.WithCancel(a.t.Context())
-	go func() { a.result <- a.Run(ctx) }()
+	go func() { a.result <- a.execute(ctx, nil, io.Discard) }()
 	a.expect("setup")
 }
 

@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/admin"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
@@ -34,6 +33,9 @@ const usage = `Commands:
 //	orders explain [--verbose] [--output json]
 //	orders doctor [--strict] [--accept-risk NAME] [--offline] [--output json]
 //
+// The command run shuts down on a signal, as in [host.RunUntilSignal]. It notifies systemd once startup has
+// succeeded, for a unit with Type=notify.
+//
 // Main does not return, so the caller's deferred calls do not run. Use [App.Cleanup] instead.
 func (s Service) Main() {
 	args := os.Args[1:]
@@ -41,9 +43,6 @@ func (s Service) Main() {
 		args = flag.Args()
 	}
 	err := s.execute(context.Background(), args, os.Stdout)
-	if errors.Is(err, flag.ErrHelp) {
-		err = nil
-	}
 	if err != nil {
 		_, _ = fmt.Fprintf(os.Stderr, "%s: %v\n", cmp.Or(s.Name, "service"), err) // the exit status still reports the failure
 	}
@@ -57,44 +56,49 @@ func (s Service) execute(ctx context.Context, args []string, stdout io.Writer) e
 	}
 	switch command {
 	case "run":
-		flags := flag.NewFlagSet(command, flag.ContinueOnError)
-		flags.StringVar(&s.Admin, "admin", s.Admin, serve.AdminHelp)
-		flags.Func("admin-host", serve.AdminHostHelp, func(names string) error {
-			s.AdminHosts = append(strings.Split(names, ","), s.AdminHosts...)
-			return nil
-		})
-		var privacy admin.Options
-		serve.AddPrivacyFlags(flags, &privacy)
-		if err := parseFlags(flags, args, stdout); err != nil {
-			return err
-		}
-		return s.run(ctx, privacy)
+		return s.runCommand(ctx, stdout, args)
 	case "help":
-		return s.execute(ctx, []string{"--help"}, stdout)
+		return s.runCommand(ctx, stdout, []string{"--help"})
 	case "explain":
-		return s.explain(ctx, args, stdout)
+		return s.Explain(ctx, stdout, args...)
 	case "doctor":
-		return s.doctor(ctx, args, stdout)
+		return s.Doctor(ctx, stdout, args...)
 	}
 	return &serve.UsageError{Err: fmt.Errorf("unknown command %q: use run, explain or doctor", command)}
 }
 
-// parseFlags parses a command's arguments. For --help, it prints the help and returns [flag.ErrHelp].
-func parseFlags(flags *flag.FlagSet, args []string, stdout io.Writer) error {
-	flags.SetOutput(io.Discard) // Main prints the error
+func (s Service) runCommand(ctx context.Context, stdout io.Writer, args []string) error {
+	flags := flag.NewFlagSet("run", flag.ContinueOnError)
+	flags.StringVar(&s.Admin, "admin", s.Admin, serve.AdminHelp)
+	flags.Func("admin-host", serve.AdminHostHelp, func(names string) error {
+		s.AdminHosts = append(strings.Split(names, ","), s.AdminHosts...)
+		return nil
+	})
+	var c serve.Config
+	serve.AddPrivacyFlags(flags, &c.Admin.Options)
+	if proceed, err := parseFlags(flags, args, stdout, usage+"\n"); !proceed {
+		return err
+	}
+	return s.run(ctx, c)
+}
+
+// parseFlags parses a command's arguments, and reports whether the command should run. For --help, it
+// prints intro and the flags.
+func parseFlags(flags *flag.FlagSet, args []string, stdout io.Writer, intro string) (proceed bool, _ error) {
+	flags.SetOutput(io.Discard) // the caller prints the error
 	err := flags.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		_, _ = fmt.Fprintf(stdout, "%s\nFlags of %s:\n", usage, flags.Name())
+		_, err = fmt.Fprintf(stdout, "%sFlags of %s:\n", intro, flags.Name())
 		flags.SetOutput(stdout)
 		flags.PrintDefaults()
-		return err
+		return false, err
 	case err == nil && flags.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case err == nil:
-		return nil
+		return true, nil
 	}
-	return &serve.UsageError{Err: fmt.Errorf("%w; see %s --help", err, flags.Name())}
+	return false, &serve.UsageError{Err: fmt.Errorf("%w; see %s --help", err, flags.Name())}
 }
 
 // jsonFlag adds the flag --output. After parsing, the returned bool is true if the flag selects JSON.
@@ -110,11 +114,13 @@ func jsonFlag(flags *flag.FlagSet) *bool {
 	return isJSON
 }
 
-func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) error {
+// Explain writes how each subscription retries its messages, and what a crash can lose. It starts the
+// plugins, but connects to nothing. args are the flags of the command explain; see [Service.Main].
+func (s Service) Explain(ctx context.Context, stdout io.Writer, args ...string) error {
 	flags := flag.NewFlagSet("explain", flag.ContinueOnError)
 	verbose := flags.Bool("verbose", false, "show every step, and what happens if it fails or the service crashes")
 	isJSON := jsonFlag(flags)
-	if err := parseFlags(flags, args, stdout); err != nil {
+	if proceed, err := parseFlags(flags, args, stdout, ""); !proceed {
 		return err
 	}
 	journal, err := s.check()

@@ -17,7 +17,12 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) error {
+// Doctor checks that the service can run here, looks for ways to lose messages, and writes a report. It handles
+// no message. args are the flags of the command doctor; see [Service.Main]. It returns an error if a check
+// fails, or if it finds a risk under --strict:
+//
+//	err := orders.Doctor(t.Context(), t.Output(), "--strict", "--offline")
+func (s Service) Doctor(ctx context.Context, stdout io.Writer, args ...string) error {
 	s.Logger = slog.New(slog.DiscardHandler) // logs would repeat the report
 	checked := doctor.Service{
 		NewHost: func(opts ...host.Option) (*host.Host, []host.Finding) { return s.NewHost(opts...), nil },
@@ -33,8 +38,8 @@ func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) er
 	flags.BoolVar(&checked.Offline, "offline", false, doctor.OfflineHelp)
 	flags.DurationVar(&checked.Timeout, "timeout", doctor.DefaultTimeout, doctor.TimeoutHelp)
 	isJSON := jsonFlag(flags)
-	err := parseFlags(flags, args, stdout)
-	if err != nil {
+	proceed, err := parseFlags(flags, args, stdout, "")
+	if !proceed {
 		return err
 	}
 	if checked.Timeout <= 0 {

@@ -12,6 +12,9 @@
 // exports telemetry as the standard OTEL_* variables say, and shuts down on a signal.
 //
 // Set [Service].Setup to add your own HTTP server, database work and cleanup; see [App].
+//
+// A program that already has its own main, signal handling and HTTP server calls [Service.Run] instead of Main.
+// See docs/guides/existing-service.md.
 package service
 
 import (
@@ -19,12 +22,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"os"
 	"runtime/debug"
 	"slices"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/admin"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/app/storage"
@@ -48,6 +51,9 @@ type Service struct {
 	// any handler, so it cannot publish yet. An error fails the startup. ctx is cancelled when
 	// shutdown begins. The commands explain and doctor, and package hosttest, do not call Setup.
 	Setup func(ctx context.Context, app *App) error
+	// Started, if set, is called once publishers work, so the program can start to accept requests.
+	// It is not called if startup fails, nor by package hosttest. No handler runs until it has returned.
+	Started func()
 
 	// Admin is the host:port for health checks, metrics and the web console. If it is empty, no
 	// port is opened. The tokens are read from LONGSHORE_ADMIN_TOKEN and LONGSHORE_ADMIN_READ_TOKEN.
@@ -66,6 +72,8 @@ type Service struct {
 	// Options configure the host, and override the defaults. Use [host.WithDefaults] for rules.
 	// [host.WithMeter] replaces the built-in meter, and so leaves /metrics empty.
 	Options []host.Option
+
+	mount *serve.Mount // set by WithAdminHandler
 }
 
 // Link returns a copy of s that serves as its own plugins, so that the program ships as one file. Each transport
@@ -79,26 +87,44 @@ func (s Service) Link(transports ...pluginapi.Transport) Service {
 	return s
 }
 
-// Run runs the service until its input ends, it fails, or ctx or a signal stops it; see
-// [host.RunUntilSignal].
+// WithAdminHandler returns a copy of s, and a handler for that copy's health checks, metrics and web console.
+// Mount the handler on an internal listener, because health checks and metrics need no token:
+//
+//	orders, admin := orders.WithAdminHandler()
+//	mux.Handle("/longshore/", http.StripPrefix("/longshore", admin))
+//
+// The handler serves the console and its API only if LONGSHORE_ADMIN_TOKEN or LONGSHORE_ADMIN_READ_TOKEN
+// is set. It never generates a token. AdminHosts and AdminRedact apply to it.
+//
+// Until [Service.Run] has opened the journal, /livez responds with 200 and the other routes with 503. Once
+// the host has stopped, all respond with 503.
+func (s Service) WithAdminHandler() (Service, http.Handler) {
+	s.mount = new(serve.Mount)
+	return s, s.mount
+}
+
+// Run runs the service until ctx is done, and then shuts it down gracefully. It also returns if the
+// service fails or all of its input ends; [host.Host.Run] describes the errors.
+//
+// Run handles no signals, reads no flags and does not notify systemd. Publishers work until ctx is done,
+// so cancel it after your HTTP server has finished its requests.
 //
 // If the OTEL_* variables ask for telemetry, its export starts after Setup. The host uses the global
 // tracer provider and propagator that the program has set by then. Run sets the globals that are
 // missing, and shuts down only its own providers.
-func (s Service) Run(ctx context.Context) error { return s.run(ctx, admin.Options{}) }
+func (s Service) Run(ctx context.Context) error { return s.run(ctx, serve.Config{Embedded: true}) }
 
-// run implements Run. flags holds the admin options from the command line.
-func (s Service) run(ctx context.Context, flags admin.Options) error {
+// run implements Run and the command run. c holds the settings in which they differ.
+func (s Service) run(ctx context.Context, c serve.Config) error {
 	journal, err := s.check()
 	if err != nil {
 		return err
 	}
-	c := serve.Config{
-		Journal: journal, Log: s.logger(), OTLP: otlp.Options{Name: s.Name, Global: true},
-		Admin: serve.Admin{Options: flags, Address: s.Admin, Lookup: os.LookupEnv, Stderr: os.Stderr},
-	}
+	c.Journal, c.Log = journal, s.logger()
+	c.OTLP = otlp.Options{Name: s.Name, Global: true}
+	c.Admin = serve.Admin{Options: c.Admin.Options, Address: s.Admin, Mount: s.mount, Lookup: os.LookupEnv, Stderr: os.Stderr}
 	c.Admin.Name, c.Admin.Hosts = s.Name, s.AdminHosts
-	c.Admin.Redact = slices.Concat(s.AdminRedact, flags.Redact)
+	c.Admin.Redact = slices.Concat(s.AdminRedact, c.Admin.Redact)
 	if info, ok := debug.ReadBuildInfo(); ok {
 		c.OTLP.Version = info.Main.Version
 	}
@@ -112,6 +138,9 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 			defaults = append(defaults, host.WithTracer(p.Tracer))
 		}
 		h := s.newHost(defaults, p.Journal)
+		if s.Started != nil {
+			hostlink.Of(h).OnStarted(s.Started)
+		}
 		if s.Setup != nil {
 			hostlink.Of(h).SetRunner(func(ctx context.Context, l hostlink.Lifecycle) error {
 				return lifecycle{app, l, p.StartExport}.run(ctx, s.Setup)

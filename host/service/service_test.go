@@ -5,7 +5,6 @@ package service
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -132,7 +131,7 @@ func TestExplainShowsTheDefaultsAndCreatesNothing(t *testing.T) {
 		"--help":                "-admin host:port",
 	} {
 		var out strings.Builder
-		if err := s.execute(t.Context(), strings.Fields(args), &out); err != nil && !errors.Is(err, flag.ErrHelp) || !strings.Contains(out.String(), want) {
+		if err := s.execute(t.Context(), strings.Fields(args), &out); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: %v, want %q in:\n%s", args, err, want, &out)
 		}
 	}

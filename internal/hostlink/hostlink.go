@@ -36,12 +36,14 @@ type Host interface {
 	SkipDestinationCheck()
 	// LinkLike gives the host the linked transports of another. Call it before Host.Endpoint.
 	LinkLike(other Host)
-	// SetRunner makes host.RunUntilSignal call run in place of Host.Run.
+	// SetRunner makes RunWithApp and host.RunUntilSignal call run in place of Host.Run.
 	SetRunner(run Runner)
+	// RunWithApp is like host.RunUntilSignal, but handles no signals.
+	RunWithApp(ctx context.Context) error
 	// OnRun makes Run call observe once, before it starts anything.
 	OnRun(observe func(Parts))
 	// OnStarted makes Run call started once startup has succeeded, before any handler runs. The host
-	// need not be ready.
+	// need not be ready. Each call adds a function.
 	OnStarted(started func())
 }
 

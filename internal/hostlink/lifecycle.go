@@ -33,5 +33,5 @@ const (
 	Stopping
 )
 
-// Runner takes the place of Host.Run in host.RunUntilSignal.
+// Runner takes the place of Host.Run in host.RunUntilSignal and [Host].RunWithApp.
 type Runner func(context.Context, Lifecycle) error

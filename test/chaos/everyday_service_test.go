@@ -74,7 +74,7 @@ func (c child) runEveryday(log *slog.Logger) error {
 	defer stop()
 	register := func(h *host.Host) { c.registerEveryday(h, hurry.Done()) }
 	options := []host.Option{host.WithMemoryBudget(c.Everyday.Budget)}
-	return service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Options: options, Register: register}.Run(context.Background())
+	return runUntilSIGTERM(service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Options: options, Register: register})
 }
 
 func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {

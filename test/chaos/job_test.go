@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -93,7 +94,17 @@ func runJob(config string) error {
 	if c.Role != "" {
 		return c.runOrdered(log)
 	}
-	return service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Register: c.register}.Run(context.Background())
+	return runUntilSIGTERM(service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Register: c.register})
+}
+
+func runUntilSIGTERM(s service.Service) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	err := s.Run(ctx)
+	if start, ok := errors.AsType[*host.StartError](err); ok && errors.Is(start.Err, context.Canceled) {
+		return nil // the signal interrupted the startup
+	}
+	return err
 }
 
 func (c child) send(r report) {

@@ -51,10 +51,10 @@ type step struct {
 }
 
 func (c child) runOrdered(log *slog.Logger) error {
-	return service.Service{
+	return runUntilSIGTERM(service.Service{
 		Name: serviceName, Journal: c.Journal, Logger: log, Register: c.registerOrdered,
 		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that several publishes are in flight when the network is cut
-	}.Run(context.Background())
+	})
 }
 
 func (c child) registerOrdered(h *host.Host) {

@@ -57,35 +57,28 @@ func AddPrivacyFlags(flags FlagSet, o *admin.Options) {
 	flags.StringVar(&o.UserHeader, "admin-user-header", "", "the `header` in which the proxy names the user (default X-Forwarded-User)")
 }
 
-// Admin is the HTTP server that --admin starts.
+// Admin serves a host's admin routes on the address of --admin, on the program's own server, or on both.
 type Admin struct {
 	admin.Options
-	Address     string             // the address to listen on; empty disables the server
-	Metrics     *telemetry.Metrics // the host's meter; required if Address is set
+	Address     string             // the address to listen on, if any
+	Mount       *Mount             // the handler on the program's own server, if any
+	Metrics     *telemetry.Metrics // the host's meter; required with Address or Mount
 	JournalPath string             // the SQLite journal to open for the console, if any
 	Lookup      func(name string) (string, bool)
 	Stderr      io.Writer // receives the link to the console
 	Demo        bool      // the data is made up, so a generated token may be printed to a file or pipe
 }
 
-// Run runs h until a signal arrives, and serves its admin routes meanwhile.
-func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err error) {
-	if a.Address == "" {
-		return host.RunUntilSignal(ctx, h)
-	}
-	l, err := a.listen()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = l.Close() }() // ignore the error, because the server may have closed l already
+func (a Admin) isServed() bool { return a.Address != "" || a.Mount != nil }
 
-	o, link := a.Options, "http://"+l.Addr().String()+"/"
+// Run serves the admin routes of h until run returns.
+func (a Admin) Run(h *host.Host, log *slog.Logger, run func() error) (err error) {
+	if !a.isServed() {
+		return run()
+	}
+	o := a.Options
 	o.Logger = log
 	o.Token, o.ReadToken = Tokens(a.Lookup)
-	if local, ok := l.Addr().(*net.TCPAddr); ok && local.IP.IsLoopback() && o.Token == "" && a.mayPrintToken() {
-		o.Token = rand.Text()
-		link += "#token=" + o.Token // browsers do not send the fragment to servers or proxies
-	}
 	if o.Metrics, err = prom.Handler(a.Metrics); err != nil {
 		return err
 	}
@@ -95,23 +88,52 @@ func (a Admin) Run(ctx context.Context, h *host.Host, log *slog.Logger) (err err
 		}
 		defer func() { err = errors.Join(err, o.Journal.Close()) }()
 	}
+	if a.Mount != nil {
+		handler, err := admin.New(h, o)
+		if err != nil {
+			return &UsageError{err}
+		}
+		defer a.Mount.attach(handler)()
+	}
+	if a.Address != "" {
+		stop, err := a.startServer(h, o)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	return run()
+}
+
+// startServer serves on a.Address, and prints the link to the console.
+func (a Admin) startServer(h *host.Host, o admin.Options) (stop func(), _ error) {
+	l, err := a.listen()
+	if err != nil {
+		return nil, err
+	}
+	link := "http://" + l.Addr().String() + "/"
+	if local, ok := l.Addr().(*net.TCPAddr); ok && local.IP.IsLoopback() && o.Token == "" && a.mayPrintToken() {
+		o.Token = rand.Text()
+		link += "#token=" + o.Token // browsers do not send the fragment to servers or proxies
+	}
 	handler, err := admin.New(h, o)
 	if err != nil {
-		return &UsageError{err}
+		_ = l.Close() // the error above is the one to report
+		return nil, &UsageError{err}
 	}
-	defer serveHTTP(l, handler, log)()
+	stop = serveHTTP(l, handler, o.Logger)
 
 	// Print the link regardless of the log level, because it is the only way to learn a
 	// generated token.
-	switch _, isJSON := log.Handler().(*slog.JSONHandler); {
+	switch _, isJSON := o.Logger.Handler().(*slog.JSONHandler); {
 	case o.Token == "" && o.ReadToken == "":
-		log.Info("serving health checks and metrics; set "+TokenVariable+" to enable the console", "url", link)
+		o.Logger.Info("serving health checks and metrics; set "+TokenVariable+" to enable the console", "url", link)
 	case isJSON:
 		slog.New(slog.NewJSONHandler(a.Stderr, nil)).Info("serving the console", "url", link)
 	default:
 		_, _ = fmt.Fprintf(a.Stderr, "Console: %s\n", link)
 	}
-	return host.RunUntilSignal(ctx, h)
+	return stop, nil
 }
 
 // mayPrintToken reports whether Stderr may receive a token with full access. A file or pipe may not,

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -27,6 +28,8 @@ type Config struct {
 	Log     *slog.Logger
 	// DelayExport leaves it to the caller to start the OTLP export, with Parts.StartExport.
 	DelayExport bool
+	// Embedded leaves signals and systemd to the program.
+	Embedded bool
 }
 
 // Parts are the components that [Run] has prepared for the host. An unused part is the zero value.
@@ -37,7 +40,8 @@ type Parts struct {
 	StartExport    func()
 }
 
-// Run runs the host that build returns, until its input ends, it fails, or ctx or a signal stops it.
+// Run runs the host that build returns, until its input ends, it fails, or ctx stops it.
+// Unless c.Embedded is set, a signal stops it too.
 func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (err error) {
 	var parts Parts
 	if c.Journal != (storage.Config{}) {
@@ -61,7 +65,7 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 	parts.Tracer = export.Tracer
 	// Metrics have a cost for each message, so they are recorded only if something reads them.
 	c.Admin.Metrics = export.Metrics
-	if export.Metrics == nil && c.Admin.Address != "" {
+	if export.Metrics == nil && c.Admin.isServed() {
 		c.Admin.Metrics = telemetry.NewMetrics()
 	}
 	if c.Admin.Metrics != nil {
@@ -71,7 +75,15 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 	if err != nil {
 		return err
 	}
-	return c.Admin.Run(ctx, h, c.Log)
+	return c.Admin.Run(h, c.Log, func() error { return c.runHost(ctx, h) })
+}
+
+func (c *Config) runHost(ctx context.Context, h *host.Host) error {
+	if c.Embedded {
+		return hostlink.Of(h).RunWithApp(ctx)
+	}
+	hostlink.Of(h).OnStarted(func() { notifySystemd(c.Log) })
+	return host.RunUntilSignal(ctx, h)
 }
 
 // openJournal opens the journal, adds it to parts, and gives the admin server access to it.

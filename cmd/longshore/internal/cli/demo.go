@@ -72,6 +72,6 @@ func liveDemo(ctx context.Context, o demo.Options, server serve.Admin) error {
 	server.Demo = true
 	return demo.Live(ctx, o, server.Metrics, func(h *host.Host, journalPath string) error {
 		server.JournalPath = journalPath
-		return server.Run(ctx, h, o.Log)
+		return server.Run(h, o.Log, func() error { return host.RunUntilSignal(ctx, h) })
 	})
 }

@@ -132,7 +132,6 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server s
 		if len(findings) > 0 {
 			return nil, &host.StartError{Findings: findings}
 		}
-		notifySystemdOnStart(h, log)
 		return h, nil
 	})
 	if errors.As(err, new(*serve.JournalError)) {
