@@ -80,9 +80,11 @@ func TestEmbeddingGuide(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, program)
 		var snippets []string
-		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry", "deployment"} {
+		for _, name := range []string{"go-service", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry", "deployment"} {
 			snippets = append(snippets, codeBlocks(t, filetest.Text(t, "../../docs/reference/"+name+".md"), "go")...)
 		}
+		guide := codeBlocks(t, filetest.Text(t, existingServiceGuide), "go")
+		snippets = append(snippets, guide[len(guide)-1]) // its other blocks are part of an example
 		// Skip the snippet that needs GORM. examples/database-sql tests it.
 		snippets = slices.DeleteFunc(snippets, func(s string) bool { return strings.Contains(s, "gorm.DB") })
 		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, ""))
