@@ -73,7 +73,7 @@ func (s *State) isReportable(source *Source) bool {
 
 // isRead reports whether a live replica reads a source, on an endpoint of any name.
 func (s *State) isRead(source *Source) bool {
-	// A replica of an earlier release reports only the names of its subscriptions, so compare names.
+	// For a replica without a Member, only the names of its subscriptions are known.
 	mayRead := func(r Replica) bool { return s.Members[r.ID] == nil && slices.Contains(r.Subscriptions, source.at()) }
 	return slices.ContainsFunc(s.Live, mayRead) ||
 		s.first(func(other *Source) bool { return other.readsSame(&source.Source) && s.inUse(other) }) != nil
@@ -172,7 +172,7 @@ func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 }
 
 // assumeDrained records a count of zero because an operator has confirmed that the source is empty.
-// Earlier releases understand such a count too, and the next use of the source replaces it.
+// The next use of the source replaces that count.
 func (s *Source) assumeDrained(now time.Time) {
 	s.Count, s.ActiveAt = Count{At: now}, time.Time{}
 }
