@@ -45,9 +45,10 @@ type Codec interface {
 // messages without a content type, unless the value is a protobuf message. A codec
 // for application/protobuf replaces the built-in one in the same way.
 //
-// JSON is converted to UTF-8 before any codec decodes it. It may have a byte order mark, be in
-// UTF-16, or declare the charset iso-8859-1 or windows-1252 in its content type. Valid UTF-8 is
-// read as such under any charset. Other bytes make a message undecodable if they affect its value.
+// JSON and text are converted to UTF-8 before a built-in codec or a JSON codec decodes them. A byte
+// order mark selects the encoding, or else the charset in the content type does. Any charset that web
+// browsers know is supported. Without either, the payload must be UTF-8. An unknown charset or an
+// invalid byte makes the message undecodable, as does U+FFFD in any encoding but UTF-8.
 //
 // Values of type []byte and [core.Message] never pass through a codec.
 //

@@ -150,7 +150,7 @@ func decodeProto(f format, contentType string, payload []byte, m proto.Message) 
 			return fmt.Errorf("decode protobuf payload of %d bytes: %w", len(payload), err)
 		}
 	case formatJSON:
-		text, err := charset.JSON(payload, contentType)
+		text, err := charset.Decode(payload, contentType)
 		if err == nil {
 			err = protojson.Unmarshal(text, m)
 		}
@@ -183,6 +183,9 @@ func encode[T any](ctx context.Context, cs *codecs, topic string, v T, contentTy
 		contentType = typeProtobuf
 	}
 	f := formatOf(contentType)
+	if f == formatJSON { // JSON encoders write UTF-8
+		contentType = charset.ForUTF8(contentType)
+	}
 	c, as := cs.find(contentType), contentType
 	if c == nil {
 		c, as = cs.replacement(f, isProtobuf)

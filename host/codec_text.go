@@ -24,7 +24,7 @@ func decodeText[T any](contentType string, m *core.Message, into *T) error {
 	if m.IsNull() {
 		return errNull
 	}
-	text, err := charset.Text(m.Payload, contentType)
+	text, err := charset.Decode(m.Payload, contentType)
 	if err != nil {
 		return fmt.Errorf("decode text payload of %d bytes: %w", len(m.Payload), err)
 	}

@@ -50,7 +50,7 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 	if !r.unmatched.suspects(&m.Value) {
 		return nil
 	}
-	text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // ignore invalid bytes, because decoding has succeeded
+	text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // a codec has read the payload, so one that is not text needs no check
 	if string(bytes.TrimSpace(text)) != "null" {
 		return r.unmatched.check(text, m.Type())
 	}

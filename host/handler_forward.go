@@ -3,12 +3,15 @@
 package host
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/text/charset"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -60,6 +63,9 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 		if e.hasReplaced && len(payload) > 0 {
 			m.Headers = withoutNullHeaders(m.Headers)
 		}
+		if e.isNewUTF8(payload) {
+			m.Headers = withoutOtherCharset(m.Headers)
+		}
 		addOptional(&m, om.served.declared.Forward.Caps, optional)
 		if e.rewritesEvent() {
 			var err error
@@ -83,6 +89,24 @@ func (om *outcomeMapper) forward(publishes []settlement.Publish, e *envelope) ([
 // be unchanged and go to the same endpoint, because no other endpoint can look up the schema.
 func (om *outcomeMapper) forwardsSchema(e *envelope, to core.Destination) bool {
 	return !e.hasReplaced && !e.content.isStructured() && om.served.schemaSource.isAt(to.Endpoint)
+}
+
+// isNewUTF8 reports whether the handler has replaced the payload with other bytes that are valid UTF-8,
+// and has set no content type for them. The received charset does not describe such a payload.
+func (e *envelope) isNewUTF8(payload []byte) bool {
+	if !e.hasReplaced || e.newHeaders != nil && e.newHeaders.Has(headerContentType) {
+		return false
+	}
+	return !bytes.Equal(payload, e.content.payload(&e.message)) && utf8.Valid(payload)
+}
+
+// withoutOtherCharset removes any charset but UTF-8 from the content type in hs.
+func withoutOtherCharset(hs core.Headers) core.Headers {
+	received := contentTypeOf(hs)
+	if contentType := charset.ForUTF8(received); contentType != received {
+		return setHeader(hs, headerContentType, contentType)
+	}
+	return hs
 }
 
 // headerPulsarNull is the Pulsar transport's synonym for [core.NullHeader]. Its tombstones have both.

@@ -12,7 +12,14 @@ import (
 )
 
 func TestInboxMarkHasTheEventAsItWasWritten(t *testing.T) {
-	const latin1JSON, data = "application/json; charset=iso-8859-1", "\"\xe9\""
+	for _, data := range []string{"\"\xe9\"", "\"\xc9\xae\""} { // the second is also valid UTF-8
+		testInboxMarkOfLatin1(t, data)
+	}
+}
+
+func testInboxMarkOfLatin1(t *testing.T, data string) {
+	t.Helper()
+	const latin1JSON = "application/json; charset=iso-8859-1"
 	spring := typed(latin1JSON, []byte(data))
 	for name, value := range map[string]string{
 		"ce_specversion": "1.0", "ce_id": "1", "ce_type": "paid", "ce_source": `"/shop"`,

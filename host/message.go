@@ -80,6 +80,9 @@ func (m *Message[T]) Snoozes() int { return int(m.e.snoozes) }
 // Retries and dead letters keep the original payload. payload must not change until
 // the publish is confirmed, so do not pass a buffer that the handler reuses.
 //
+// A changed payload that is valid UTF-8 is forwarded without the received charset.
+// To declare one, set the content type with [Message.ReplaceHeaders].
+//
 // If the message is a tombstone, an empty payload forwards a tombstone. Any other
 // payload is forwarded without [core.NullHeader].
 func (m *Message[T]) Replace(payload []byte) { m.ReplaceAll(payload) }

@@ -4,6 +4,7 @@ package host
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
@@ -96,11 +97,12 @@ func (c *content) contentType(received *core.Message, defaultType string) string
 	return cmp.Or(contentTypeOf(received.Headers), defaultType)
 }
 
-// jsonText returns the payload as UTF-8, using [charset.JSON]. It strips any schema registry prefix.
+// jsonText returns the payload as UTF-8, using [charset.Decode]. It strips any schema registry prefix.
 func (c *content) jsonText(received *core.Message, defaultType string) ([]byte, error) {
 	payload := c.payload(received)
-	if f, ok := framed.Parse(payload); ok && !charset.IsUTF16(payload) { // UTF-16 can start with a zero byte, as the registry's prefix does
+	// UTF-16BE starts with a zero byte, as the registry's prefix does. JSON in UTF-8 contains none.
+	if f, ok := framed.Parse(payload); ok && !slices.Contains(f.Body, 0) {
 		payload = f.Body
 	}
-	return charset.JSON(payload, c.contentType(received, defaultType))
+	return charset.Decode(payload, c.contentType(received, defaultType))
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
@@ -55,10 +54,10 @@ func TypeField(path string) Rule {
 		s.listsTypes = true
 		s.typeOf = func(_ context.Context, m *core.Message, c *content, defaultContentType string) (string, error) {
 			text, err := c.jsonText(m, defaultContentType)
-			switch t := typeAt(text, path); {
-			case err != nil && (t == "" || strings.ContainsRune(t, utf8.RuneError)): // invalid bytes outside the type field are left for the codec to report
+			if err != nil {
 				return "", fmt.Errorf("find the message's type: %w", err)
-			case t != "":
+			}
+			if t := typeAt(text, path); t != "" {
 				return t, nil
 			}
 			if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {

@@ -58,8 +58,8 @@ type Query struct {
 	// Text is a substring of a payload, header, key, topic, schedule name, error or stack trace,
 	// in any letter case and Unicode spelling. It also matches the original of an edited dead letter,
 	// and headers that hold credentials. It is found behind JSON escapes, URL and form encoding, HTML
-	// entities, quoted-printable and base64, and in payloads in UTF-16 or with a declared ISO-8859-1 or
-	// Windows-1252 charset. It is not found in an encrypted field.
+	// entities, quoted-printable and base64, and in payloads in UTF-16 or with a declared charset. It is
+	// not found in an encrypted field.
 	Text string
 	// Queues reaches the messages that wait at the service's brokers. If it is nil although the journal
 	// has recorded a broker that can be searched, the erasure is incomplete.

@@ -58,7 +58,7 @@ func (s *jsonSchema) decode(data []byte, v any) error {
 		return wrongRecord(s.title, own.title)
 	}
 	if m, ok := v.(proto.Message); ok {
-		text, err := charset.JSON(data, "")
+		text, err := charset.Decode(data, "")
 		if err != nil {
 			return err
 		}

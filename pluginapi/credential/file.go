@@ -23,7 +23,8 @@ import (
 const maxFileSize = 16 << 20
 
 // ReadFile returns the content of a token or password file, without a byte order mark
-// or trailing blank lines. UTF-16 text is converted to UTF-8. An empty file is an error.
+// or trailing blank lines. UTF-16 with a byte order mark is converted to UTF-8, and other
+// bytes are kept. An empty file is an error.
 // The setting argument names the setting that holds the path. Errors are of type
 // [*core.Fault], and report that setting as invalid. They quote the path of a missing file
 // only if it starts with an existing directory, because it may be the secret itself.

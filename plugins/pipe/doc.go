@@ -21,7 +21,7 @@
 // undecodable too, but has no payload.
 //
 // Input can be UTF-8, or UTF-16 with a byte order mark. CRLF line endings and byte order marks are
-// removed, unless binary_input is set.
+// removed, unless binary_input is set. A line with invalid UTF-16 is undecodable.
 //
 // A CR alone does not end a line. UTF-32, or ASCII text in unmarked UTF-16, ends the endpoint
 // with an error.

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"io"
 	"regexp"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // contextReader reads an input until a context ends.
@@ -35,20 +37,38 @@ func (r contextReader) Read(p []byte) (int, error) {
 type textReader struct {
 	raw     io.Reader
 	decoded io.Reader // the input as UTF-8; nil before the first read
+	isUTF16 bool
 }
 
-func (t *textReader) Read(p []byte) (n int, err error) {
+func (t *textReader) Read(p []byte) (int, error) {
 	if t.decoded == nil {
-		if t.decoded, err = detectEncoding(bufio.NewReaderSize(t.raw, readSize)); err != nil {
+		r := bufio.NewReaderSize(t.raw, readSize)
+		head, err := peekHead(r)
+		if err != nil {
 			return 0, err
+		}
+		if err := checkEncoding(head); err != nil {
+			return 0, err
+		}
+		t.decoded = r
+		// Other input bypasses the library, which would copy it, and wait for three bytes
+		// before it returned a shorter first line.
+		t.isUTF16 = bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff"))
+		if t.isUTF16 {
+			t.decoded = transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 		}
 	}
 	return t.decoded.Read(p)
 }
 
-var utf16WithoutBOM = regexp.MustCompile(`^\x00?([\t\r\n -~]\x00){4}`)
+// isDamaged reports whether line was converted from invalid UTF-16. The library replaces such
+// bytes with U+FFFD, and returns no error.
+func (t *textReader) isDamaged(line []byte) bool {
+	return t.isUTF16 && bytes.ContainsRune(line, utf8.RuneError)
+}
 
-func detectEncoding(r *bufio.Reader) (io.Reader, error) {
+// peekHead returns the first bytes of the input, without consuming them.
+func peekHead(r *bufio.Reader) ([]byte, error) {
 	first, err := r.Peek(1)
 	if err != nil {
 		return nil, err
@@ -61,18 +81,21 @@ func detectEncoding(r *bufio.Reader) (io.Reader, error) {
 			return nil, err
 		}
 	}
-	head, _ := r.Peek(r.Buffered())
-	starts := func(mark string) bool { return bytes.HasPrefix(head, []byte(mark)) }
+	return r.Peek(r.Buffered())
+}
+
+var utf16WithoutBOM = regexp.MustCompile(`^\x00?([\t\r\n -~]\x00){4}`)
+
+// checkEncoding refuses input that starts with head if it cannot be split into lines.
+func checkEncoding(head []byte) error {
 	const fix = "; convert it to UTF-8 with iconv, or set binary_input"
 	switch {
-	case starts("\xff\xfe\x00\x00"), starts("\x00\x00\xfe\xff"):
-		return nil, errors.New("standard input is UTF-32" + fix)
-	case starts("\xff\xfe"), starts("\xfe\xff"):
-		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(r), nil
+	case bytes.HasPrefix(head, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(head, []byte("\x00\x00\xfe\xff")):
+		return errors.New("standard input is UTF-32" + fix)
 	case utf16WithoutBOM.Match(head):
-		return nil, errors.New("standard input looks like UTF-16 without a byte order mark" + fix)
+		return errors.New("standard input looks like UTF-16 without a byte order mark" + fix)
 	}
-	return r, nil
+	return nil
 }
 
 // trimBOMAndCR removes the leading byte order mark and trailing carriage return that

@@ -42,6 +42,20 @@ func TestWindowsTextReadsLikeAnyOther(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLineWithInvalidUTF16IsUndecodable(t *testing.T) {
+	const halfAPair = "\xd8\x3d"
+	b := open(t, settings.Settings{PlainInput: true})
+	s := b.subscribe("k")
+	b.feed(inUTF16(binary.BigEndian, "\ufeffa") + halfAPair + inUTF16(binary.BigEndian, "\nb\n"))
+	ds, _ := b.receiveToEOF(s)
+	if len(ds) != 2 || ds[0].Undecodable == nil || ds[1].Undecodable != nil {
+		t.Fatalf("got %+v, want two lines, of which the first is undecodable", ds)
+	}
+	if got := ds[0].Undecodable.Message; !strings.Contains(got, "line 1: it is not valid UTF-16") {
+		t.Errorf("got %q, want the line and the cause", got)
+	}
+}
+
 func TestBinaryInputKeepsBytes(t *testing.T) {
 	b := open(t, settings.Settings{PlainInput: true, BinaryInput: true})
 	s := b.subscribe("k")

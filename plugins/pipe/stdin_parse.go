@@ -37,6 +37,9 @@ func (sr *stdinReader) parse(raw rawLine) parsedLine {
 	switch {
 	case raw.oversize > 0:
 		d.Undecodable = tooLarge(raw.oversize)
+	case sr.text.isDamaged(raw.text):
+		d.Message.Payload = raw.text
+		d.Undecodable = fault.Permanent(core.FaultInvalid, "it is not valid UTF-16, and has U+FFFD in place of the invalid bytes; send UTF-8")
 	case sr.settings.PlainInput:
 		d.Message.Payload = raw.text
 	default:

@@ -41,6 +41,7 @@ var errIdle = errors.New("no more input")
 // while a subscription has credit.
 type stdinReader struct {
 	in       io.Reader
+	text     textReader // unused with binary_input
 	lines    lineScanner
 	settings settings.Settings
 	log      *slog.Logger
@@ -84,7 +85,8 @@ func newStdinReader(in input, set settings.Settings, maxLine int, log *slog.Logg
 	i.idle = time.AfterFunc(time.Hour, func() { giveUp(errIdle) })
 	i.idle.Stop()
 	if !set.BinaryInput {
-		i.in = &textReader{raw: i.in}
+		i.text.raw = i.in
+		i.in = &i.text
 	}
 	return i
 }

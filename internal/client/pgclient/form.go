@@ -5,6 +5,8 @@ package pgclient
 import (
 	"regexp"
 	"strings"
+
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 var (
@@ -33,7 +35,8 @@ func setsPassword(s string) bool { return passwordSetting.MatchString(s) }
 // Trim removes what is often copied along with a connection string: white space, a
 // variable's name as in DATABASE_URL=, and quotes.
 func Trim(s string) string {
-	s = strings.TrimSpace(strings.TrimPrefix(s, "\ufeff"))
+	text, _ := charset.DecodeMarked([]byte(s)) // a string that cannot be decoded is unchanged, and CheckForm rejects it
+	s = strings.TrimSpace(string(text))
 	if m := assignment.FindStringSubmatch(s); m != nil {
 		s = m[1]
 	}

@@ -9,6 +9,7 @@ import (
 	"html"
 	"mime"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -31,15 +32,28 @@ func payloadText(m *core.Message) (text []byte, binary bool) {
 	if len(data) > frameBytes && data[0] == 0 && json.Valid(data[frameBytes:]) {
 		data = data[frameBytes:]
 	}
-	convert := charset.Text
-	if charset.IsUTF16(data) {
-		convert = charset.JSON
-	}
-	text, err := convert(data, m.Headers.Value("content-type"))
+	text, err := charset.Decode(data, likelyContentType(m, data))
 	if err != nil || !isText(text) {
 		return data, true
 	}
 	return text, hasBinaryEventData(text)
+}
+
+// likelyContentType returns the content type in which to read data, the payload of m. It guesses UTF-16
+// from the zero bytes of two ASCII characters, because a search should rather find too much than too little.
+func likelyContentType(m *core.Message, data []byte) string {
+	switch {
+	case len(data) < 4:
+	case data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
+		return "text/plain; charset=utf-16be"
+	case data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
+		return "text/plain; charset=utf-16le"
+	}
+	contentType := m.Headers.Value("content-type")
+	if unquoted, err := strconv.Unquote(contentType); err == nil { // Spring sends it as a JSON string
+		return unquoted
+	}
+	return contentType
 }
 
 // hasBinaryEventData reports whether text is a CloudEvent with binary data.

@@ -136,6 +136,12 @@ func (t textMatcher) matchMessage(m *core.Message) Hit {
 	if excerpt := t.findEncoded(payload, maxEncodings, &binary); excerpt != "" {
 		return Hit{Field: "payload", Excerpt: excerpt}
 	}
+	// The charset may be wrong, so search the raw bytes too if they were converted.
+	if !bytes.HasSuffix(m.Payload, payload) {
+		if excerpt := t.findEncoded(m.Payload, maxEncodings, &binary); excerpt != "" {
+			return Hit{Field: "payload", Excerpt: excerpt}
+		}
+	}
 	for _, h := range m.Headers {
 		if t.isHidden(h.Name) {
 			if !t.visibleOnly && t.find(h.Value) != "" {

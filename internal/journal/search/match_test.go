@@ -116,6 +116,8 @@ func TestTextIsFoundInItsEncodingsOrThePayloadIsReported(t *testing.T) {
 		{"zlib in base64", `{"file":"` + encode(compressed(zlib.NewWriter, strings.Repeat(text, 99))) + `"}`, "", binary},
 		{"a random token", `{"token":"eJwq3Zr8Kp1mXv7TnB4sLd9YhG2fWc6A"}`, "", absent},
 		{"Latin-1", "J\xfcrg&Co@example.com", "text/plain; charset=iso-8859-1", found},
+		{"Latin-1 from Spring", "J\xfcrg&Co@example.com", `"text/plain;charset=iso-8859-1"`, found},
+		{"UTF-8 labelled as Latin-1", text, "text/plain; charset=iso-8859-1", found},
 		{"UTF-16", utf16, "", found},
 		{"protobuf", "\x0a\x14" + text + "\x10\xff\x01", "", found},
 		{"another person", `{"to":"bob@example.com\u12"}\`, "", absent},
@@ -124,7 +126,7 @@ func TestTextIsFoundInItsEncodingsOrThePayloadIsReported(t *testing.T) {
 		{"gzip", "\x1f\x8b\x08\x00", "", binary},
 		{"a CloudEvent with gzip", `{"data_base64":"` + encode("\x1f\x8b\x08\x00") + `"}`, "", binary},
 		{"undeclared Latin-1", "J\xfcrg&Co@example.com", "", binary},
-		{"Shift JIS", "\x83\x65", "text/plain; charset=shift_jis", binary},
+		{"an unknown charset", "\x83\x65", "text/plain; charset=ibm500", binary},
 	} {
 		m := matchIn(ByText(text), core.Message{Payload: []byte(c.payload), Headers: core.Headers{{Name: "content-type", Value: []byte(c.contentType)}}})
 		got := absent

@@ -12,11 +12,15 @@ import (
 	"regexp"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
+
+const headerContentType = "content-type"
 
 // hostHeaders describe a single delivery, so they are removed from stored letters.
 var hostHeaders = []string{core.CountHeader, core.FirstFailureHeader, core.JournalHeader}
@@ -35,6 +39,10 @@ func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) err
 	if schemaIsStale(l.Message, headers, payload) {
 		headers = headers.Without(core.SchemaHeader)
 	}
+	if charsetIsStale(l.Message, headers, payload) {
+		contentType := charset.ForUTF8(headers.Value(headerContentType))
+		headers = append(headers.Without(headerContentType), core.Header{Name: headerContentType, Value: []byte(contentType)})
+	}
 	l.Original, l.Edited = cmp.Or(l.Original, new(l.Message)), time.Now()
 	l.Message.Headers, l.Message.Payload = headers, payload
 	return nil
@@ -47,6 +55,16 @@ func schemaIsStale(old core.Message, headers core.Headers, payload []byte) bool 
 		return false
 	}
 	return !startsJSONObject.Match(old.Payload) || !json.Valid(payload)
+}
+
+// charsetIsStale reports whether an edit changes the payload to UTF-8, but keeps a content type with
+// another charset.
+func charsetIsStale(old core.Message, headers core.Headers, payload []byte) bool {
+	contentType := headers.Value(headerContentType)
+	if bytes.Equal(payload, old.Payload) || contentType != old.Headers.Value(headerContentType) {
+		return false
+	}
+	return !charset.IsUTF8(contentType) && utf8.Valid(payload)
 }
 
 // NotEdited returns the error for an edit that found its letter in a running replay.

@@ -29,3 +29,24 @@ func TestEditRemovesTheSchemaOfAnotherPayload(t *testing.T) {
 		}
 	}
 }
+
+func TestEditToUTF8RemovesTheCharset(t *testing.T) {
+	const latin1 = "text/plain; charset=iso-8859-1"
+	for _, c := range []struct{ name, payload, contentType, want string }{
+		{"UTF-8", "é", latin1, "text/plain"},
+		{"Latin-1", "\xe9", latin1, latin1},
+		{"same payload", "\xc9\xae", latin1, latin1},
+		{"new content type", "é", "text/plain; charset=gbk", "text/plain; charset=gbk"},
+	} {
+		headers := func(contentType string) core.Headers {
+			return core.Headers{{Name: headerContentType, Value: []byte(contentType)}}
+		}
+		l := dlq.Letter{Message: core.Message{Headers: headers(latin1), Payload: []byte("\xc9\xae")}}
+		if err := Edit(&l, nil, headers(c.contentType), []byte(c.payload)); err != nil {
+			t.Fatal(err)
+		}
+		if got := l.Message.Headers.Value(headerContentType); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

@@ -1,124 +1,139 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package charset converts JSON and text payloads to UTF-8. It reads UTF-8, UTF-16, ISO-8859-1 and
-// Windows-1252. Every service links it, so it does not use the tables of golang.org/x/text.
+// Package charset converts bytes to UTF-8 with golang.org/x/text. It never guesses an encoding: only a
+// byte order mark, or else the charset parameter of a content type, selects one.
 //
-// A byte order mark overrides the declared charset. So does valid UTF-8: it is often mislabelled, and
-// text in a one-byte charset is rarely valid UTF-8 by accident.
+// Charset names mean what they do in a web browser. For example, iso-8859-1 is read as windows-1252,
+// and utf-16 without a byte order mark is little-endian.
 package charset
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"mime"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// The byte order marks.
-var (
-	markUTF8    = []byte("\xef\xbb\xbf")
-	markUTF16BE = []byte("\xfe\xff")
-	markUTF16LE = []byte("\xff\xfe")
-	markUTF32BE = []byte("\x00\x00\xfe\xff")
-	markUTF32LE = []byte("\xff\xfe\x00\x00")
-)
+// utf8Mark is the byte order mark of UTF-8.
+const utf8Mark = "\ufeff"
 
-// windows1252 holds the characters of the bytes 0x80 to 0x9f. The five unassigned bytes are NUL.
-var windows1252 = []rune("€\x00‚ƒ„…†‡ˆ‰Š‹Œ\x00Ž\x00\x00‘’“”•–—˜™š›œ\x00žŸ")
+var errUTF32 = errors.New("the text is in UTF-32; convert it to UTF-8")
 
-var errUTF16 = errors.New("the text is not valid UTF-16; have its producer send UTF-8")
-
-// declared returns the charset parameter of a content type in lower case, or "".
-func declared(contentType string) string {
-	for parameter := range strings.SplitSeq(contentType, ";") {
-		if name, value, _ := strings.Cut(parameter, "="); strings.EqualFold(strings.TrimSpace(name), "charset") {
-			return strings.ToLower(strings.Trim(value, " \t\"'"))
+// Decode returns a payload as UTF-8 without a byte order mark. Valid UTF-8 is not copied, unless
+// contentType declares another charset. contentType may be empty.
+//
+// Bytes that are invalid in the charset are an error. The library replaces them with U+FFFD, so that
+// character is accepted only in UTF-8.
+func Decode(data []byte, contentType string) ([]byte, error) {
+	label := labelOf(contentType)
+	if meansUTF8(label) || bytes.HasPrefix(data, []byte(utf8Mark)) {
+		if utf8.Valid(data) {
+			return bytes.TrimPrefix(data, []byte(utf8Mark)), nil
 		}
+		label = "utf-8"
 	}
-	return ""
+	return convert(data, label)
 }
 
-func hasMark(data []byte) bool {
-	if len(data) == 0 || data[0] != 0 && data[0] < markUTF8[0] { // a quick check for the usual case, in which the first byte cannot start a mark
-		return false
-	}
-	return bytes.HasPrefix(data, markUTF8) || bytes.HasPrefix(data, markUTF16BE) ||
-		bytes.HasPrefix(data, markUTF16LE) || bytes.HasPrefix(data, markUTF32BE)
-}
-
-// fromMarked converts data that starts with a byte order mark.
-func fromMarked(data []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(data, markUTF8):
-		return fromUnmarked(data[len(markUTF8):], "")
-	case bytes.HasPrefix(data, markUTF32BE), bytes.HasPrefix(data, markUTF32LE):
-		return data, unsupported("utf-32")
-	case bytes.HasPrefix(data, markUTF16BE):
-		return fromUTF16(data[len(markUTF16BE):], binary.BigEndian)
-	default:
-		return fromUTF16(data[len(markUTF16LE):], binary.LittleEndian)
-	}
-}
-
-// fromUnmarked converts data that is not in UTF-16. After an error it returns data.
-func fromUnmarked(data []byte, charset string) ([]byte, error) {
+// DecodeMarked removes a byte order mark from data, which may be binary. It converts UTF-16 with a mark
+// to UTF-8, and keeps all other bytes. Valid UTF-8 is not copied. After an error it returns data.
+func DecodeMarked(data []byte) ([]byte, error) {
 	if utf8.Valid(data) {
-		return data, nil
+		return bytes.TrimPrefix(data, []byte(utf8Mark)), nil
 	}
-	switch charset {
-	case "iso-8859-1", "iso8859-1", "iso_8859-1", "iso8859_1", "latin1", "latin-1":
-		return fromLatin(data, charset, nil)
-	case "windows-1252", "cp1252":
-		return fromLatin(data, charset, windows1252)
-	case "", "utf-8", "utf8", "us-ascii", "ascii":
-		return data, errors.New("the text is not valid UTF-8; have its producer send UTF-8, or declare its charset in the content type")
-	default:
-		return data, unsupported(charset)
+	if hasUTF32Mark(data) {
+		return data, errUTF32
 	}
-}
-
-// fromLatin converts ISO-8859-1. extra, which may be nil, maps the bytes 0x80 to 0x9f. An unmapped byte
-// in that range is an error, because it means that the text is in another charset.
-func fromLatin(data []byte, charset string, extra []rune) ([]byte, error) {
-	text := make([]byte, 0, len(data)+len(data)/4)
-	for _, b := range data {
-		r := rune(b)
-		if b >= 0x80 && b <= 0x9f {
-			if extra == nil || extra[b-0x80] == 0 {
-				return data, fmt.Errorf("the text has the byte %#x, which is no character in %s; have its producer send UTF-8, or declare the right charset", b, charset)
-			}
-			r = extra[b-0x80]
-		}
-		text = utf8.AppendRune(text, r)
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	isConverted := !bytes.HasSuffix(data, text)
+	if err != nil || isConverted && bytes.ContainsRune(text, utf8.RuneError) {
+		return data, errors.New("the text has the byte order mark of UTF-16, but is not valid UTF-16; save it as UTF-8")
 	}
 	return text, nil
 }
 
-func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
-	if len(data)%2 != 0 {
-		return data, errUTF16
+// Unmarshal converts a JSON payload with [Decode], and passes it to unmarshal.
+func Unmarshal(data []byte, contentType string, v any, unmarshal func([]byte, any) error) error {
+	text, err := Decode(data, contentType)
+	if err != nil {
+		return err
 	}
-	text := make([]byte, 0, len(data)/2)
-	for i := 0; i < len(data); i += 2 {
-		r := rune(order.Uint16(data[i:]))
-		if utf16.IsSurrogate(r) {
-			i += 2
-			if i == len(data) {
-				return data, errUTF16
-			}
-			r = utf16.DecodeRune(r, rune(order.Uint16(data[i:])))
-			if r == utf8.RuneError {
-				return data, errUTF16
-			}
-		}
-		text = utf8.AppendRune(text, r)
+	return unmarshal(text, v)
+}
+
+// IsUTF8 reports whether contentType declares UTF-8, ASCII or no charset.
+func IsUTF8(contentType string) bool { return meansUTF8(labelOf(contentType)) }
+
+// CheckUTF8 returns an error unless text is UTF-8, and any reader of contentType will take it as such.
+func CheckUTF8(text []byte, contentType string) error {
+	if !utf8.Valid(text) {
+		return errors.New("the text is not valid UTF-8; convert it, or publish []byte")
+	}
+	label := labelOf(contentType)
+	if fitsAllUTF8(label) {
+		return nil
+	}
+	read, err := convert(text, label)
+	if err != nil || !bytes.Equal(read, text) {
+		return fmt.Errorf("the text is in UTF-8, not %.40q; declare charset=utf-8, or publish []byte", label)
+	}
+	return nil
+}
+
+// ForUTF8 returns contentType without its charset, unless that is UTF-8. Use it for text that is
+// now in UTF-8, so that the next reader does not convert it again.
+func ForUTF8(contentType string) string {
+	if fitsAllUTF8(labelOf(contentType)) {
+		return contentType
+	}
+	mediaType, parameters, _ := mime.ParseMediaType(contentType) // cannot fail, because it has a charset
+	delete(parameters, "charset")
+	return mime.FormatMediaType(mediaType, parameters)
+}
+
+// convert decodes data from the charset of its byte order mark, or else from the one called label.
+func convert(data []byte, label string) ([]byte, error) {
+	if hasUTF32Mark(data) {
+		return nil, errUTF32
+	}
+	encoding, err := htmlindex.Get(label)
+	if err != nil {
+		return nil, fmt.Errorf("the charset %.40q is not supported; have the producer send UTF-8, and declare charset=utf-8", label)
+	}
+	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.NewDecoder()), data)
+	if err != nil || bytes.ContainsRune(text, utf8.RuneError) {
+		return nil, fmt.Errorf("the text is not valid %s; have its producer send UTF-8, or declare the right charset in the content type", strings.ToUpper(label))
 	}
 	return text, nil
 }
 
-func unsupported(charset string) error {
-	return fmt.Errorf("the charset %.40q is not supported; have the producer send UTF-8", charset)
+// labelOf returns the charset parameter of a content type in lower case. It returns "" if there is
+// none, or if the content type is malformed.
+func labelOf(contentType string) string {
+	if !strings.Contains(contentType, ";") { // parsing allocates, and most content types have no parameters
+		return ""
+	}
+	_, parameters, _ := mime.ParseMediaType(contentType)
+	return strings.ToLower(parameters["charset"])
+}
+
+// fitsAllUTF8 reports whether label is correct for any text in UTF-8.
+func fitsAllUTF8(label string) bool { return label == "" || label == "utf-8" || label == "utf8" }
+
+// meansUTF8 reports whether text with label must be valid UTF-8. That includes ASCII, which the library
+// would read as windows-1252.
+func meansUTF8(label string) bool {
+	return fitsAllUTF8(label) || label == "us-ascii" || label == "ascii" || label == "ansi_x3.4-1968"
+}
+
+// hasUTF32Mark reports whether data starts with a byte order mark of UTF-32. The library would take the
+// little-endian one for that of UTF-16.
+func hasUTF32Mark(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff"))
 }

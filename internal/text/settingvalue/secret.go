@@ -4,25 +4,21 @@ package settingvalue
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"unicode/utf16"
+	"fmt"
+
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 // DecodeSecret returns the secret in a file's content, without a byte order mark or final blank
-// lines. It converts UTF-16, which PowerShell writes, to UTF-8. Other bytes stay as they are,
-// because a password may be binary. An error's text, such as "is empty", is meant to follow the file's name.
+// lines. It converts UTF-16 with a byte order mark, which PowerShell writes, to UTF-8. Other bytes stay as they
+// are, because a password may be binary. An error's text, such as "is empty", is meant to follow the file's name.
 func DecodeSecret(data []byte) ([]byte, error) {
-	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
-		return nil, errors.New("is UTF-32 text")
+	data, err := charset.DecodeMarked(data)
+	if err != nil {
+		return nil, fmt.Errorf("cannot be decoded: %w", err)
 	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if text, ok := decodeUTF16(data, order); ok {
-			data = text
-			break
-		}
-	}
-	data = trimBlankLines(bytes.TrimPrefix(data, []byte("\ufeff")))
+	data = trimBlankLines(data)
 	if len(data) == 0 {
 		return nil, errors.New("is empty")
 	}
@@ -37,25 +33,4 @@ func trimBlankLines(data []byte) []byte {
 		return data[:end+i]
 	}
 	return data
-}
-
-// decodeUTF16 converts data if it is UTF-16 text. Random bytes are often valid UTF-16, so the
-// text must be all ASCII, or have a byte order mark and some ASCII.
-func decodeUTF16(data []byte, order binary.ByteOrder) (text []byte, ok bool) {
-	if len(data) < 4 || len(data)%2 != 0 {
-		return nil, false
-	}
-	units := make([]uint16, len(data)/2)
-	ascii := 0
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-		if u := units[i]; u >= ' ' && u <= '~' || u == '\t' || u == '\r' || u == '\n' {
-			ascii++
-		}
-	}
-	isMarked := units[0] == '\ufeff' && ascii > 0
-	if !isMarked && ascii < len(units) {
-		return nil, false
-	}
-	return []byte(string(utf16.Decode(units))), true
 }

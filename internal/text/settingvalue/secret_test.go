@@ -4,7 +4,7 @@ package settingvalue
 
 import (
 	"bytes"
-	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -13,10 +13,10 @@ func TestTextIsDecodedAndBinaryIsKept(t *testing.T) {
 		"\ufeff a b \r\n  \n\t":             " a b ",
 		"\xff\xfea\x00\xe9\x00\r\x00\n\x00": "aé",
 		"\xfe\xff\x00a\x00\xe9\x00\n":       "aé",
-		"a\x00b\x00\n\x00":                  "ab",
-		"\x00a\x00b":                        "ab",
-		"\xff\xfe\x81\x12\x34\x56":          "\xff\xfe\x81\x12\x34\x56",
-		"a\x00\x01\x00":                     "a\x00\x01\x00",
+		"\xff\xfe\x34\x04":                  "д",
+		"\ufeff\ufffd\xe9":                  "\ufffd\xe9",
+		"a\x00b\x00":                        "a\x00b\x00",
+		"\xff\x81\x12":                      "\xff\x81\x12",
 	} {
 		if got, err := DecodeSecret([]byte(content)); string(got) != want || err != nil {
 			t.Errorf("Decode(%q) = %q, %v, want %q", content, got, err, want)
@@ -28,9 +28,10 @@ func TestUnusableContentIsNamed(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                              "is empty",
 		"\xff\xfe\r\x00\n\x00":          "is empty",
-		"\xff\xfe\x00\x00a\x00\x00\x00": "is UTF-32 text",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "in UTF-32",
+		"\xff\xfea\x00b":                "not valid UTF-16",
 	} {
-		if _, err := DecodeSecret([]byte(content)); fmt.Sprint(err) != want {
+		if _, err := DecodeSecret([]byte(content)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Decode(%q): got %v, want %s", content, err, want)
 		}
 	}

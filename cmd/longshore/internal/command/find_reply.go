@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/text/charset"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -31,7 +32,7 @@ var progressSuffix = regexp.MustCompile(`(^[.\s]*|\d% ?|[\pL\d.#*{}\r])$`)
 // A worker may log the ID before its work is done. Such a line must never count as a
 // reply, because that would ack the message.
 func findReply(id string, line []byte) (other, reply []byte, advice string) {
-	line = bytes.TrimPrefix(line, []byte("\xef\xbb\xbf"))
+	line, _ = charset.DecodeMarked(line) // a line that cannot be decoded is unchanged
 	last := bytes.LastIndex(line, []byte(`"`+id+`"`))
 	for at, tries := 0, 0; at < last && tries < maxCandidates; tries++ {
 		brace := bytes.IndexByte(line[at:last], '{')

@@ -19,7 +19,7 @@ type File struct {
 	Journal         *Journal             `json:"journal" doc:"Keep retries, dead letters and failed publishes in a file or in PostgreSQL. It turns on the service defaults: ten attempts with backoff, local retries on most transports, stored dead letters and a 20s shutdown timeout."`
 	MemoryBudget    *int64               `json:"memory_budget" format:"size" env:"true" doc:"Memory for the service and its plugins together, such as 256MiB, or 0 for no budget. Default: the container's limit, or else GOMEMLIMIT for each process." min:"0" without:"the default"`
 	PublishWindow   *PublishWindow       `json:"publish_window" doc:"Limit on each endpoint's unconfirmed publishes. Lower it for a slow link. A quarter is reserved for retry copies and dead letters. Up to 16 slow destinations each get a further window of this size."`
-	Secrets         map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. They can be in UTF-8 or UTF-16. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
+	Secrets         map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. UTF-16 needs a byte order mark. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions   []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 
 	name      string

@@ -93,6 +93,8 @@ func readSecret(path string) (string, error) {
 		return "", fmt.Errorf("the secret file %w", err)
 	case !utf8.Valid(secret):
 		return "", errors.New("the secret file is not UTF-8")
+	case slices.Contains(secret, 0):
+		return "", errors.New("the secret file has a zero byte, as UTF-16 without a byte order mark does; save it as UTF-8")
 	}
 	return string(secret), nil
 }

@@ -38,7 +38,7 @@ func sub(s string) fragment     { return fragment{sub: s} }
 
 func inDirectoryWithSecrets(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{"pass": "\ufeff hush \r\n", "utf16": "\xff\xfeh\x00", "latin1": "hush\xe9", "empty": "\n", "url": "http://a/b \r\n"} {
+	for name, text := range map[string]string{"pass": "\ufeff hush \r\n", "utf16": "\xff\xfeh\x00", "unmarked": "h\x00", "latin1": "hush\xe9", "empty": "\n", "url": "http://a/b \r\n"} {
 		filetest.Write(t, name, text)
 	}
 }
@@ -182,6 +182,7 @@ func TestMistakesGiveOneErrorWithoutSecrets(t *testing.T) {
 		setting("&a {<<: [*a, *a]}"):     "too large",
 		secret("hush"):                   "no such file",
 		secret("latin1"):                 "not UTF-8",
+		secret("unmarked"):               "zero byte",
 		secret("empty"):                  "is empty",
 		secret("${secret:p}"):            "cannot refer to a secret",
 

@@ -3,13 +3,14 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 var (
@@ -35,7 +36,8 @@ func findLookalikes(text []byte) (found []lookalike) {
 	if !utf8.Valid(text) {
 		return nil
 	}
-	masked := quotedOrComment.ReplaceAllStringFunc(string(bytes.TrimPrefix(text, []byte("\ufeff"))), func(s string) string {
+	text, _ = charset.DecodeMarked(text) // cannot fail for UTF-8
+	masked := quotedOrComment.ReplaceAllStringFunc(string(text), func(s string) string {
 		return strings.Map(func(r rune) rune {
 			if r == '\n' {
 				return r

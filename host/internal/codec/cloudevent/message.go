@@ -26,11 +26,13 @@ func Decode(m core.Message) (e Event, data []byte, err error) { return decode(m,
 // contain that form, so it must not change. ok is false if m has no such form, or none that differs
 // from the result of [Decode].
 func DecodeVerbatim(m core.Message) (e Event, data []byte, ok bool) {
-	if !m.Headers.Has(headerSpringTypes) && utf8.Valid(m.Payload) {
+	isPlain := !m.Headers.Has(headerSpringTypes) && utf8.Valid(m.Payload)
+	if isPlain && charset.IsUTF8(Unquote(m.Headers.Value(headerContentType))) {
 		return Event{}, nil, false
 	}
 	e, data, err := decode(m, true)
-	return e, data, err == nil
+	// If only the charset differs, a binary event is the same, because Decode does not convert its data.
+	return e, data, err == nil && (e.Structured || !isPlain)
 }
 
 func decode(m core.Message, verbatim bool) (e Event, data []byte, err error) {
@@ -48,13 +50,19 @@ func decode(m core.Message, verbatim bool) (e Event, data []byte, err error) {
 	default:
 		text, invalidText := m.Payload, error(nil)
 		if !verbatim {
-			text, invalidText = charset.JSON(text, contentType)
+			text, invalidText = charset.Decode(text, contentType)
+		}
+		if invalidText != nil {
+			text = m.Payload
 		}
 		// NATS and headerless transports omit the content type.
 		if !declared && !bytes.Contains(text, []byte(`"specversion"`)) {
 			return Event{}, nil, ErrNotEvent
 		}
-		data, err = e.readStructured(text, invalidText)
+		err = invalidText
+		if err == nil {
+			data, err = e.readStructured(text)
+		}
 	}
 	if err == nil {
 		err = e.checkRequired()

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 const required = `{"specversion":"1.0","id":"1","source":"/s","type":"t"`
@@ -97,8 +98,11 @@ func TestEventForADestinationWithoutHeadersIsStructured(t *testing.T) {
 
 func TestStructuredEventIsUTF8WhateverItsData(t *testing.T) {
 	e := Event{ID: "1", Source: "/s", Type: "t", DataContentType: "application/json; charset=iso-8859-1"}
-	if got, err := e.structured([]byte("\"\xe9\"")); err != nil || !bytes.Contains(got, []byte(`"data_base64":"Iuki"`)) {
-		t.Errorf("got %q, %v", got, err)
+	for data, want := range map[string]string{"\"\xe9\"": "Iuki", "\"\xc9\xae\"": "IsmuIg=="} {
+		got, err := e.structured([]byte(data))
+		if err != nil || !bytes.Contains(got, []byte(`"data_base64":"`+want+`"`)) {
+			t.Errorf("got %q, %v, want the data %s", got, err, want)
+		}
 	}
 }
 
@@ -127,6 +131,9 @@ func FuzzDecodedEventSurvivesEncoding(f *testing.F) {
 			reformatted := got.Structured && got.hasJSONData()
 			if reformatted && want.DataContentType == "" {
 				got.DataContentType = ""
+			}
+			if got.Structured && got.DataContentType == charset.ForUTF8(want.DataContentType) {
+				got.DataContentType = want.DataContentType
 			}
 			if diff := cmp.Diff(want, got); diff != "" || !reformatted && !bytes.Equal(gotData, data) {
 				t.Errorf("got %q, %v, want %q (-want +got):\n%s", gotData, err, data, diff)

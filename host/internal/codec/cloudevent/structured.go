@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/internal/text/charset"
 )
@@ -21,12 +20,11 @@ const (
 	impliedType = "application/json"
 )
 
-// readStructured reads a JSON event. invalidText is any error from converting it to UTF-8. That
-// error applies only to the strings that are decoded here, because JSON data is left to its codec.
-func (e *Event) readStructured(payload []byte, invalidText error) (data []byte, err error) {
+// readStructured reads a JSON event.
+func (e *Event) readStructured(payload []byte) (data []byte, err error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(payload, &members); err != nil {
-		return nil, cmp.Or(invalidText, fmt.Errorf("it is not a JSON object (%w); correct its producer", err))
+		return nil, fmt.Errorf("it is not a JSON object (%w); correct its producer", err)
 	}
 	maps.DeleteFunc(members, func(_ string, v json.RawMessage) bool { return string(v) == "null" })
 	if members["specversion"] == nil {
@@ -38,9 +36,6 @@ func (e *Event) readStructured(payload []byte, invalidText error) (data []byte, 
 		if !isName(name) {
 			continue
 		}
-		if invalidText != nil && !utf8.Valid(members[member]) {
-			return nil, fmt.Errorf("read its %.80s: %w", name, invalidText)
-		}
 		value, isString := text(members[member])
 		if !isString && slices.Contains(reserved, name) {
 			return nil, fmt.Errorf("its %s is not a string; the producer must quote it", name)
@@ -48,9 +43,6 @@ func (e *Event) readStructured(payload []byte, invalidText error) (data []byte, 
 		if err := e.set(name, value); err != nil {
 			return nil, err
 		}
-	}
-	if invalidText != nil && !e.hasJSONData() && !utf8.Valid(members["data"]) {
-		return nil, fmt.Errorf("read its data: %w", invalidText)
 	}
 	return e.readData(members["data"], members["data_base64"])
 }
@@ -67,16 +59,13 @@ func (e *Event) readData(plain, encoded json.RawMessage) (data []byte, err error
 	case plain == nil:
 		return nil, nil
 	}
-	e.DataContentType = cmp.Or(e.DataContentType, impliedType)
+	// The data was converted with the rest of the event, and must not be converted again.
+	e.DataContentType = charset.ForUTF8(cmp.Or(e.DataContentType, impliedType))
 	if e.hasJSONData() {
 		return plain, nil
 	}
 	value, _ := text(plain)
-	data = []byte(value)
-	if !charset.ExtendsASCII(e.DataContentType) { // the string is UTF-8 by now, and must not be converted again
-		e.DataContentType = MediaType(e.DataContentType) + "; charset=utf-8"
-	}
-	return data, nil
+	return []byte(value), nil
 }
 
 func (e *Event) structured(data []byte) ([]byte, error) {
@@ -86,7 +75,7 @@ func (e *Event) structured(data []byte) ([]byte, error) {
 	}
 	switch {
 	case len(data) == 0:
-	case e.hasJSONData() && json.Valid(data) && utf8.Valid(data):
+	case e.hasJSONData() && json.Valid(data) && charset.CheckUTF8(data, e.DataContentType) == nil:
 		members["data"] = json.RawMessage(data)
 	case !e.hasJSONData() && strings.HasPrefix(MediaType(e.DataContentType), "text/") && charset.CheckUTF8(data, e.DataContentType) == nil:
 		members["data"] = string(data)
