@@ -171,6 +171,8 @@ func TestDeletedRowsAreScrubbedFromTheFilesOfEarlierReleases(t *testing.T) {
 		if countInFiles(t, path, person) == 0 {
 			t.Fatalf("%s: the deleted row has left no bytes to erase", source)
 		}
+		_, _, err = journal.Migrate(path)
+		check(t, err)
 		r, err := Run(t.Context(), openAdmin(t, path), Query{Key: person}, agree)
 		expect(t, r, err, "0 deleted")
 		checkIntegrity(t, path)

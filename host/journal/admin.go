@@ -24,7 +24,8 @@ type Admin struct{ db *database }
 var _ operator.Builtin = (*Admin)(nil)
 
 // OpenAdmin opens an existing journal without keeping a host from using it. If there is no
-// journal at path, the error matches [fs.ErrNotExist].
+// journal at path, the error matches [fs.ErrNotExist]. If the file has an older format, the error
+// matches [ErrNeedsMigration].
 func OpenAdmin(path string) (*Admin, error) {
 	if stored.IsMistakenPath(path) {
 		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, errAddress)
@@ -37,18 +38,31 @@ func OpenAdmin(path string) (*Admin, error) {
 }
 
 func openExisting(path string) (*database, error) {
-	path, err := resolveWritablePath(path)
+	path, version, err := findExisting(path)
 	if err != nil {
 		return nil, err
 	}
-	version, err := inspectFile(path, 0) // skip the structure check, so that a damaged file stays partly readable
-	if err != nil {
-		return nil, err
-	}
-	if version == 0 {
-		return nil, fmt.Errorf("%w or is empty: start the service to create it", fs.ErrNotExist)
+	if version < schemaVersion {
+		return nil, fmt.Errorf(`%w: it has format %d, and this program needs %d: stop the service, and run "longshore journal migrate" on the file`,
+			ErrNeedsMigration, version, schemaVersion)
 	}
 	return connect(path, "mode=ro") // read-only, because a writer would checkpoint the log when it closes
+}
+
+// findExisting returns the resolved path and the schema version of a journal that must exist.
+func findExisting(path string) (resolved string, version int, err error) {
+	resolved, err = resolveWritablePath(path)
+	if err != nil {
+		return "", 0, err
+	}
+	version, err = inspectFile(resolved, 0) // skip the structure check, so that a damaged file stays partly readable
+	if err != nil {
+		return "", 0, err
+	}
+	if version == 0 {
+		return "", 0, fmt.Errorf("%w or is empty: start the service to create it", fs.ErrNotExist)
+	}
+	return resolved, version, nil
 }
 
 // Close closes the file. Closing twice is harmless.
@@ -65,10 +79,7 @@ func (a *Admin) HostRunning() (bool, error) {
 // For local retries, see [Admin.LocalStats].
 func (a *Admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 	if err := a.db.read(ctx, func() error {
-		version, err := a.db.version()
-		if err == nil {
-			all, err = a.db.stats(version)
-		}
+		all, err = a.db.stats()
 		return err
 	}); err != nil {
 		return nil, err
@@ -146,14 +157,9 @@ func (d *database) list(s stored.Selection, after, last int64, limit int) (entri
 		return nil, err
 	}
 	n, size = 0, 0
-	err = d.ifVersionAtLeast(localVersion, func() error { return d.scanLocal(localCondition(s, after, last, running), limit, running, add) })
+	err = d.scanLocal(localCondition(s, after, last, running), limit, running, add)
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(stored.ParseID(a.ID), stored.ParseID(b.ID)) })
 	return entries, err
-}
-
-// readIfVersionAtLeast is like database.read, but does nothing if the file's schema is older than version.
-func (a *Admin) readIfVersionAtLeast(ctx context.Context, version int, f func() error) error {
-	return a.db.read(ctx, func() error { return a.db.ifVersionAtLeast(version, f) })
 }
 
 func (a *Admin) notFound(id, hint string) error {

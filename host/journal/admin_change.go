@@ -111,14 +111,14 @@ func (a *Admin) changeNumbered(ctx context.Context, w *database, s stored.Select
 
 // findPage returns the next matching IDs in (after, last].
 func (a *Admin) findPage(ctx context.Context, s stored.Selection, e edit, after, last int64) (ids []int64, err error) {
-	query, filter, version, order := "SELECT id, length(message) FROM entries", copyCondition, 1, "ASC"
+	query, filter, order := "SELECT id, length(message) FROM entries", copyCondition, "ASC"
 	if e.local {
-		query, filter, version = "SELECT id, length(body) FROM local_entries", localCondition, localVersion
+		query, filter = "SELECT id, length(body) FROM local_entries", localCondition
 	}
 	if e.newestFirst {
 		order = "DESC"
 	}
-	err = a.readIfVersionAtLeast(ctx, version, func() error {
+	err = a.db.read(ctx, func() error {
 		running, err := hostRunning(a.db.path)
 		if err != nil {
 			return err

@@ -25,19 +25,12 @@ func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) 
 		if entry, err = e.db.lastID(); err != nil {
 			return err
 		}
-		return e.db.ifVersionAtLeast(scheduleVersion, func() error {
-			return e.db.queryRow("SELECT coalesce(max(name), '') FROM scheduled", nil, &name)
-		})
+		return e.db.queryRow("SELECT coalesce(max(name), '') FROM scheduled", nil, &name)
 	})
 	return entry, name, err
 }
 
 func (e eraser) Split(ctx context.Context, s erasure.Split) (ids []string, done bool, _ error) {
-	if len(s.Copies) > 0 {
-		if err := e.checkVersion(ctx, scheduleVersion, "set publishes aside"); err != nil {
-			return nil, false, err
-		}
-	}
 	id := stored.ParseID(s.ID)
 	err := e.write(ctx, func(w *database) error {
 		running, err := hostRunning(w.path)
@@ -101,14 +94,11 @@ func (d *database) eraseEntries(ids []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var local []string
-	err = d.ifVersionAtLeast(localVersion, func() (err error) {
-		if local, err = d.column("SELECT id FROM local_entries WHERE "+idInList+" AND NOT "+localClaimed, args...); err != nil {
-			return err
-		}
-		return d.removeLocal(stored.ParseIDs(local))
-	})
-	return append(copies, local...), err
+	local, err := d.column("SELECT id FROM local_entries WHERE "+idInList+" AND NOT "+localClaimed, args...)
+	if err != nil {
+		return nil, err
+	}
+	return append(copies, local...), d.removeLocal(stored.ParseIDs(local))
 }
 
 // eraseUnchanged deletes the given named messages or dead letters, except those that changed since they were read.
@@ -135,9 +125,9 @@ func (e eraser) ClearTraces(ctx context.Context, t erasure.Traces) error {
 	return e.write(ctx, func(w *database) error {
 		return errors.Join(
 			clearUnusedLock(w.path),
-			w.ifVersionAtLeast(localVersion, func() error { return w.clearMarks(t) }),
-			w.ifVersionAtLeast(deadLetterVersion, func() error { return w.clearReplays(t, "reason", erasure.ErasedReason, "FALSE") }),
-			w.ifVersionAtLeast(editVersion, func() error { return w.clearReplays(t, "error", "", "state != 'running'") }),
+			w.clearMarks(t),
+			w.clearReplays(t, "reason", erasure.ErasedReason, "FALSE"),
+			w.clearReplays(t, "error", "", "state != 'running'"),
 		)
 	})
 }

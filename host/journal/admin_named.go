@@ -26,7 +26,7 @@ func (a *Admin) listNamed(ctx context.Context, s stored.Selection, after string,
 		size           int
 	)
 	where := namedCondition(s, after)
-	err = a.readIfVersionAtLeast(ctx, scheduleVersion, func() error {
+	err = a.db.read(ctx, func() error {
 		return a.db.eachRow("SELECT name, endpoint, due, message FROM scheduled WHERE "+where.String()+" ORDER BY name", where.args,
 			[]any{&name, &endpoint, &due, &message}, func() bool {
 				e := stored.ShowNamed(name, endpoint, time.Unix(0, due), message)
@@ -62,7 +62,7 @@ func (a *Admin) findNames(ctx context.Context, s stored.Selection, after string)
 	var name string
 	var size, total int64
 	where := namedCondition(s, after)
-	err = a.readIfVersionAtLeast(ctx, scheduleVersion, func() error {
+	err = a.db.read(ctx, func() error {
 		return a.db.eachRow("SELECT name, length(message) FROM scheduled WHERE "+where.String()+" ORDER BY name", where.args, []any{&name, &size}, func() bool {
 			names, total = append(names, name), total+size
 			return len(names) < stored.PageEntries && total < stored.PageBytes

@@ -23,9 +23,6 @@ func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, err
 	if err := stored.CheckRename(from, to); err != nil {
 		return Moved{}, err
 	}
-	if err := a.checkVersion(ctx, editVersion, "move messages"); err != nil {
-		return Moved{}, err
-	}
 	m := &renamer{from: from, to: to}
 	if err := a.withWriter(func(w *database) error {
 		m.d = w
@@ -131,7 +128,7 @@ func (m *renamer) renameLocal(subscription string) error {
 	if err := m.execAll(renameLocalSQL[:], source, target); err != nil {
 		return err
 	}
-	return m.d.ifVersionAtLeast(waitVersion, func() error { return m.execAll(renameWaitsSQL[:], source, target) })
+	return m.execAll(renameWaitsSQL[:], source, target)
 }
 
 func (m *renamer) execAll(statements []string, args ...any) error {
@@ -180,7 +177,7 @@ func (m *renamer) renameCopies() error {
 		ON CONFLICT DO UPDATE SET total = total + excluded.total, parked = parked + excluded.parked`, from, to); err != nil {
 		return err
 	}
-	if err := m.d.ifVersionAtLeast(scheduleVersion, m.renameNamed); err != nil {
+	if err := m.renameNamed(); err != nil {
 		return err
 	}
 	_, err = m.d.exec("DELETE FROM counts WHERE endpoint = ?", from)

@@ -23,7 +23,7 @@ func listed(t *testing.T, a *Admin, f Filter) (got []string) {
 }
 
 func TestAdminErrorsNameTheBadArgument(t *testing.T) {
-	a := adminAt(t, version2(t))
+	a := adminAt(t, openAt(t, tempPath(t)).db.path)
 	_, err := a.Cancel(t.Context(), Filter{State: "late"})
 	errorContains(t, err, `unknown state "late"`)
 	_, err = a.List(t.Context(), Filter{}, "x", 1)

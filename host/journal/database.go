@@ -51,7 +51,6 @@ type database struct {
 	statements map[string]*sql.Stmt
 	durability durability
 	reserve    *reserve // disk space set aside for a full disk; nil unless a host uses the connection
-	migrated   bool     // true once a host has migrated the file; the host's lock then keeps the version from changing
 }
 
 // connect opens the file at an absolute path.

@@ -15,6 +15,9 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
 
+// letterTime is the SQL expression for a dead letter's Time.
+const letterTime = "coalesce(first_stored, time)"
+
 // heldLineSQL is a subquery's FROM clause. It finds the order key (alias k) that a dead letter (alias l) blocks.
 const heldLineSQL = " FROM local_lines k WHERE k.id = (SELECT min(line) FROM local_holds WHERE letter = l.id)"
 
@@ -86,16 +89,9 @@ func (d *database) readLetters(query string, args []any, order string, size int)
 		saved                      int64
 		details, message, original []byte
 	)
-	version, err := d.version()
-	if err != nil {
-		return nil, err
-	}
-	hold := "'', 0"
-	if version >= localVersion {
-		hold = "coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.held" + heldLineSQL + "), 0)"
-	}
-	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, `+letterTime(version)+`,
-		coalesce(key, ''), message_id, error, details, message, `+letterOriginal(version)+`, `+hold+`
+	const hold = "coalesce((SELECT k.key" + heldLineSQL + "), ''), coalesce((SELECT k.held" + heldLineSQL + "), 0)"
+	err = d.eachRow(`SELECT l.id, group_id, coalesce(`+runningReplaySQL+`, ''), endpoint, subscription, `+letterTime+`,
+		coalesce(key, ''), message_id, error, details, message, original, `+hold+`
 		FROM letters l CROSS JOIN letter_groups g ON g.id = group_id WHERE l.id IN (`+query+`) ORDER BY l.id `+order, args,
 		[]any{
 			&row.ID, &row.Group, &row.Replay, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error,

@@ -74,5 +74,13 @@ func (a *Admin) withWriter(f func(*database) error) error {
 	if err != nil {
 		return wrapError(a.db.path, err)
 	}
-	return errors.Join(f(w), wrapError(w.path, w.close()))
+	// A newer host may have migrated the file since OpenAdmin.
+	err = w.read(context.Background(), func() error {
+		_, err := w.version()
+		return err
+	})
+	if err == nil {
+		err = f(w)
+	}
+	return errors.Join(err, wrapError(w.path, w.close()))
 }

@@ -4,7 +4,6 @@ package journal
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -16,9 +15,6 @@ import (
 // message ID, history and held keys, and its first message becomes its Original. It is no longer
 // Unreadable. If it is damaged or in a running replay, the error matches [fs.ErrInvalid].
 func (a *Admin) EditDeadLetter(ctx context.Context, id string, headers core.Headers, payload []byte) error {
-	if err := a.checkVersion(ctx, editVersion, "edit dead letters"); err != nil {
-		return err
-	}
 	l, err := a.DeadLetter(ctx, id)
 	if err != nil {
 		return err
@@ -46,15 +42,12 @@ func (a *Admin) EditDeadLetter(ctx context.Context, id string, headers core.Head
 // get a new ID and Key, and hold no order keys. They keep their Time, but their retention counts
 // from now.
 func (a *Admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added int, err error) {
-	if err := a.checkVersion(ctx, editVersion, "import dead letters"); err != nil {
-		return 0, err
-	}
 	if err := a.withWriter(func(w *database) error {
 		return w.write(ctx, synced, func() error {
 			var l dlq.Letter
 			var saved int64
 			present := make(map[string]dlq.Letter)
-			err := w.eachRow("SELECT id, message_id, "+letterTime(editVersion)+" FROM letters WHERE "+idInList,
+			err := w.eachRow("SELECT id, message_id, "+letterTime+" FROM letters WHERE "+idInList,
 				[]any{numberList(stored.LetterIDs(letters))}, []any{&l.ID, &l.MessageID, &saved},
 				func() bool { l.Time = time.Unix(0, saved); present[l.ID] = l; return true })
 			if err == nil {
@@ -66,15 +59,4 @@ func (a *Admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added
 		return 0, err
 	}
 	return added, nil
-}
-
-// checkVersion returns an error if the file is older than the version that an action needs.
-func (a *Admin) checkVersion(ctx context.Context, needed int, action string) error {
-	return a.db.read(ctx, func() error {
-		version, err := a.db.version()
-		if err == nil && version < needed {
-			err = fmt.Errorf("cannot %s in format %d: start the service with this version of longshore, which upgrades the file", action, version)
-		}
-		return err
-	})
 }

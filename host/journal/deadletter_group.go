@@ -22,13 +22,9 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 	)
 	where := groupCondition(f)
 	err = a.db.read(ctx, func() error {
-		version, err := a.db.version()
-		if err != nil || version < deadLetterVersion {
-			return err
-		}
 		const end = "FROM letters WHERE group_id = g.id ORDER BY id"
 		return a.db.eachRow("SELECT id, endpoint, subscription, pattern, coalesce((SELECT error "+end+" DESC LIMIT 1), ''), size, "+
-			"coalesce((SELECT "+letterTime(version)+" "+end+" LIMIT 1), 0), last FROM letter_groups g WHERE "+where.String()+" ORDER BY size DESC, id", where.args,
+			"coalesce((SELECT "+letterTime+" "+end+" LIMIT 1), 0), last FROM letter_groups g WHERE "+where.String()+" ORDER BY size DESC, id", where.args,
 			[]any{&g.ID, &g.Endpoint, &g.Subscription, &g.Pattern, &g.Example, &g.Count, &first, &last},
 			func() bool {
 				g.First, g.Last = time.Unix(0, first).UTC(), time.Unix(0, last).UTC()

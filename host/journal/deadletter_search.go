@@ -12,14 +12,14 @@ import (
 
 // search starts a search of the dead letters. It ignores letters that are stored after this call.
 func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool) (*stored.LetterSearch, error) {
-	s, version := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}, 0
-	err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
-		return a.db.queryRow("SELECT (SELECT coalesce(max(id), 0) FROM letters), user_version FROM pragma_user_version", nil, &s.High, &version)
+	s := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}
+	err := a.db.read(ctx, func() error {
+		return a.db.queryRow("SELECT coalesce(max(id), 0) FROM letters", nil, &s.High)
 	})
-	index, full := indexCondition(f, version), fullCondition(f, version)
+	index, full := indexCondition(f), fullCondition(f)
 	s.Span = func(n int) (low, high, size int64, err error) {
 		err = a.step(ctx, func() error {
-			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) + coalesce(length("+letterOriginal(version)+"), 0) AS size"+
+			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) + coalesce(length(original), 0) AS size"+
 				lettersInRange(index, descending)+" LIMIT ?)",
 				append(index.args, s.Low, s.High, n), &low, &high, &size)
 		})
@@ -29,7 +29,7 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 		var h stored.Hit
 		var saved int64
 		return a.step(ctx, func() error {
-			return a.db.eachRow("SELECT id, group_id, "+letterTime(version)+", error, iif(?, message, NULL), iif(?, "+letterOriginal(version)+", NULL)"+lettersInRange(full, descending),
+			return a.db.eachRow("SELECT id, group_id, "+letterTime+", error, iif(?, message, NULL), iif(?, original, NULL)"+lettersInRange(full, descending),
 				slices.Concat([]any{f.Text != "", f.Text != ""}, full.args, []any{low, high}), []any{&h.ID, &h.Group, &saved, &h.Error, &h.Message, &h.Original},
 				func() bool { h.Time = time.Unix(0, saved); visit(&h); return true })
 		})

@@ -41,18 +41,14 @@ func progress(a *Admin, id string) string {
 }
 
 func TestVersion1GainsTheDeadLetterStoreWhenAHostOpensIt(t *testing.T) {
-	path := version1(t)
-	a := adminAt(t, path)
-	equal(t, groupSizes(a), nil)
-	equal(t, must(a.RequestReplay(t.Context(), everything, dlq.ReplayOptions{})), nil)
-	equal(t, must(a.db.version()), 1)
-
+	j := openAt(t, version1(t))
+	a := adminAt(t, j.db.path)
 	want := dlq.Letter{
 		ID: "1", MessageID: "m", Endpoint: "a", Subscription: "it's", Time: epoch, Error: "bad \xff", Key: "k", Carry: []byte{0},
 		Message: core.Message{Name: "n", Payload: []byte{0, 255}, Headers: core.Headers{{Name: "h", Value: []byte{}}}},
 		Details: dlq.Details{Attempts: 2, Stack: "s", History: []dlq.Attempt{{Number: 2, Time: epoch, Error: "bad"}}},
 	}
-	storeLetters(openAt(t, path), want, dlq.Letter{Key: "k", Error: "a redelivery"})
+	storeLetters(j, want, dlq.Letter{Key: "k", Error: "a redelivery"})
 	equal(t, must(a.DeadLetters(t.Context(), everything, Page{Limit: 9})), []DeadLetter{{Letter: want, Group: "1"}})
 	equal(t, groupSizes(a), []string{"1 bad \xff"})
 	equal(t, must(a.Get(t.Context(), "1")).JournalEntry, samples()[0])
@@ -92,7 +88,7 @@ func TestDamagedLetterCountsAsFailedInAReplay(t *testing.T) {
 func TestSearchByMessageIDUsesItsIndex(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	f := DeadLetterFilter{MessageID: "m", Subscription: "s", Group: "1", Text: "t", Since: epoch}
-	for _, where := range []condition{indexCondition(f, schemaVersion), fullCondition(f, schemaVersion)} {
+	for _, where := range []condition{indexCondition(f), fullCondition(f)} {
 		var plan string
 		var n int
 		check(t, j.db.queryRow("EXPLAIN QUERY PLAN SELECT *"+lettersInRange(where, true), append(where.args, 1, 9), &n, &n, &n, &plan))

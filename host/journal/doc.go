@@ -23,7 +23,7 @@
 //
 // A scheduled message is one that the application has published for a later time. It is not a
 // retry, so a [Filter] leaves it out unless asked. Without a name, it is stored as a copy that has
-// no subscription, like the delayed publishes of earlier releases.
+// no subscription.
 //
 // A message from [host.WithScheduleName] waits under its name. When its publish begins, it loses
 // the name and becomes a copy with a new ID. If the publish of either kind fails, the message
@@ -52,8 +52,8 @@
 // disk is full. Without fallocate, or on a copy-on-write file system, a backlog may not drain until
 // there is room again.
 //
-// Open upgrades a file from an earlier release, which cannot open it afterwards. OpenAdmin
-// never upgrades a file.
+// [Open] and [Migrate] upgrade a file in an older format, and [OpenAdmin] refuses it. The release
+// that wrote the file cannot open it after the upgrade.
 //
 // # Damage
 //

@@ -80,15 +80,11 @@ func (d *database) lastID() (id int64, err error) {
 }
 
 // stats returns the totals of the copies for each destination endpoint. It needs only two index
-// lookups per endpoint, unless the file's version is too old to have a count of scheduled messages.
-func (d *database) stats(version int) (all []host.JournalStats, err error) {
-	unnamed := "unnamed"
-	if version < scheduleVersion {
-		unnamed = "(SELECT count(*) FROM entries WHERE endpoint = c.endpoint AND " + isUnnamed + ")"
-	}
+// lookups per endpoint.
+func (d *database) stats() (all []host.JournalStats, err error) {
 	var s host.JournalStats
 	var due, lease int64
-	err = d.eachRow("SELECT endpoint, total - parked, "+unnamed+`, parked,
+	err = d.eachRow(`SELECT endpoint, total - parked, unnamed, parked,
 		coalesce((SELECT min(due) FROM entries WHERE endpoint = c.endpoint AND lease IS NULL), ?),
 		coalesce((SELECT min(lease) FROM entries WHERE endpoint = c.endpoint AND lease IS NOT NULL), ?)
 		FROM counts c WHERE total > 0 ORDER BY endpoint`, []any{neverDue, neverDue},

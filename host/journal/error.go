@@ -17,6 +17,8 @@ import (
 var (
 	// ErrInUse means that another host has the journal open.
 	ErrInUse = errors.New("in use by another host: stop that host, or give each host its own journal")
+	// ErrNeedsMigration means that [OpenAdmin] found a file in an older format. [Migrate] and [Open] upgrade it.
+	ErrNeedsMigration = errors.New("the file needs a migration")
 	// ErrNotFound means that no retry, dead letter or replay has the given ID.
 	ErrNotFound = stored.ErrNotFound
 

@@ -33,8 +33,8 @@ func errorContains(t *testing.T, err error, parts ...string) {
 
 func TestVersion1StillOpens(t *testing.T) {
 	path := version1(t)
-	equal(t, must(adminAt(t, path).Get(t.Context(), "1")).JournalEntry, samples()[0])
 	j := openAt(t, path)
+	equal(t, must(adminAt(t, path).Get(t.Context(), "1")).JournalEntry, samples()[0])
 	equal(t, must(j.Stats(t.Context())), []host.JournalStats{{Endpoint: "a", Scheduled: 2, Parked: 1, NextDue: epoch}})
 	equal(t, must(j.Claim(t.Context(), host.JournalClaim{Endpoint: "a", Now: epoch, Messages: 9, Bytes: 1 << 20})), samples())
 	equal(t, add(j, entry("a", 0), samples()[0]), []string{"4", "1"})
@@ -107,6 +107,8 @@ func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
 func TestMissingPathsAreNotCreated(t *testing.T) {
 	path := tempPath(t)
 	_, err := OpenAdmin(path)
+	equal(t, err, fs.ErrNotExist)
+	_, _, err = Migrate(path)
 	equal(t, err, fs.ErrNotExist)
 	_, err = Open(filepath.Join(path, "x.db"))
 	errorContains(t, err, "create the directory "+path)

@@ -86,7 +86,6 @@ func open(path string) (*Journal, error) {
 	if err := retryWhileBusy(context.Background(), j.db.openReserve); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
-	j.db.migrated = true
 	return j, nil
 }
 
@@ -177,7 +176,7 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journa
 // Stats implements [host.BatchJournal]. The result is sorted by endpoint.
 func (j *Journal) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 	err = j.db.read(ctx, func() error {
-		all, err = j.db.stats(schemaVersion)
+		all, err = j.db.stats()
 		return err
 	})
 	return all, err

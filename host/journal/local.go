@@ -102,10 +102,6 @@ func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err e
 // localStats returns the totals of each queue. It uses the queue cursors only if isHost is true, because
 // a cursor skips the entries that the host has claimed, and stays in the file after the host exits.
 func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
-	version, err := d.version()
-	if err != nil {
-		return nil, err
-	}
 	var s localretry.Stats
 	var q localQueue
 	var queues []localQueue
@@ -119,17 +115,15 @@ func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Sta
 		if !isHost {
 			q.cursor = math.MinInt64
 		}
-		ids, due, err := d.findDue(version, q, neverDue, 1)
+		ids, due, err := d.findDue(q, neverDue, 1)
 		if err != nil {
 			return nil, err
 		}
 		if len(ids) > 0 {
 			all[i].NextDue = time.Unix(0, due)
 		}
-		if version >= waitVersion {
-			if all[i].Waits, err = d.waitStats(q); err != nil {
-				return nil, err
-			}
+		if all[i].Waits, err = d.waitStats(q); err != nil {
+			return nil, err
 		}
 	}
 	return all, nil

@@ -20,7 +20,7 @@ const (
 // LocalStats describes each subscription that has local retries or held keys, sorted by
 // endpoint and subscription.
 func (a *Admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
-	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
+	err = a.db.read(ctx, func() error {
 		running, err := hostRunning(a.db.path)
 		if err != nil {
 			return err
@@ -47,13 +47,9 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	var k HeldKey
 	var due int64
 	lines := lineCondition(f)
-	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
-		version, err := a.db.version()
-		if err != nil {
-			return err
-		}
+	err = a.db.read(ctx, func() error {
 		return a.db.eachRow(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
-			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), ''), `+awaitsColumns(version)+`
+			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), ''), `+awaitsColumns+`
 			FROM local_lines l CROSS JOIN local_queues q ON q.id = l.queue
 			LEFT JOIN local_entries e ON e.id = (SELECT min(id) FROM local_entries WHERE line = l.id) AND l.letters = 0
 			WHERE l.id IN (SELECT id FROM local_lines WHERE `+lines.String()+` ORDER BY held DESC, id LIMIT ?)
@@ -74,10 +70,6 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 // scanLocal calls the function next for the first n matching local entries in ID order, until next
 // returns false. Selecting the IDs first keeps SQLite from sorting the payloads.
 func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
-	version, err := d.version()
-	if err != nil {
-		return err
-	}
 	var (
 		row  = Entry{Local: true}
 		from subscriptionKey
@@ -85,7 +77,7 @@ func (d *database) scanLocal(where condition, n int, running bool, next func(Ent
 		body []byte
 	)
 	return d.eachRow(`SELECT id, (SELECT endpoint FROM local_queues WHERE id = queue), (SELECT subscription FROM local_queues WHERE id = queue),
-		due, coalesce(key, ''), `+orderKeySQL+", "+localState+", "+awaitsColumns(version)+`, body FROM local_entries e
+		due, coalesce(key, ''), `+orderKeySQL+", "+localState+", "+awaitsColumns+`, body FROM local_entries e
 		WHERE id IN (SELECT id FROM local_entries WHERE `+where.String()+" ORDER BY id LIMIT ?) ORDER BY id",
 		append(append([]any{running}, where.args...), n),
 		[]any{&row.ID, &from.endpoint, &from.subscription, &due, &row.Key, &row.OrderKey, &row.State, &row.Awaits.Endpoint, &row.Awaits.Name, &body},

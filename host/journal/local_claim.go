@@ -64,9 +64,9 @@ type localQueue struct {
 
 // findDue returns the IDs of the earliest n unclaimed entries with a due time <= now, and the last
 // entry's due time. It reads only the index.
-func (d *database) findDue(version int, q localQueue, now int64, n int) (ids []int64, last int64, err error) {
+func (d *database) findDue(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
 	var id, due int64
-	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND "+waitColumn(version)+" IS NULL AND due BETWEEN ? AND ? ORDER BY due, id",
+	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND wait IS NULL AND due BETWEEN ? AND ? ORDER BY due, id",
 		[]any{q.id, q.cursor, now}, []any{&id, &due},
 		func() bool {
 			if !q.claimed[id] {
@@ -124,7 +124,7 @@ func (c *claimer) findFirsts() ([]int64, error) {
 	if c.wait != 0 {
 		return c.db.findWaiting(c.queue, c.wait, "ASC", c.Messages)
 	}
-	ids, _, err := c.db.findDue(schemaVersion, c.queue, stored.Nanos(c.Now), c.Messages)
+	ids, _, err := c.db.findDue(c.queue, stored.Nanos(c.Now), c.Messages)
 	return ids, err
 }
 

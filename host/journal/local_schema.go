@@ -2,10 +2,7 @@
 
 package journal
 
-// localVersion is the first schema version with local retries.
-const localVersion = 3
-
-// localSchema is the migration to localVersion. Inserting or deleting an entry fires no
+// localSchema is the migration that adds local retries. Inserting or deleting an entry fires no
 // trigger, because triggers are slow. Instead, the Go code updates the counts once per
 // batch for each queue and order key.
 const localSchema = `

@@ -7,11 +7,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// waitVersion is the first schema version that stores the destination that a local entry waits for.
-const waitVersion = 6
-
-// waitSchema is the migration to waitVersion. As with localSchema, Go code rather than a trigger updates
-// the counts after inserts and deletes.
+// waitSchema is the migration that stores the destination that a local entry waits for. As with localSchema,
+// Go code rather than a trigger updates the counts after inserts and deletes.
 const waitSchema = `
 -- A wait is the group of a queue's entries that await the same destination.
 CREATE TABLE local_waits (
@@ -39,21 +36,8 @@ END;
 
 const waitByName = "SELECT id FROM local_waits WHERE queue = ? AND endpoint = ? AND name = ?"
 
-// waitColumn returns the SQL expression for a local entry's wait column.
-func waitColumn(version int) string {
-	if version < waitVersion {
-		return "NULL"
-	}
-	return "wait"
-}
-
-// awaitsColumns returns SQL expressions for the endpoint and name that the local entry e awaits.
-func awaitsColumns(version int) string {
-	if version < waitVersion {
-		return "'', ''"
-	}
-	return "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
-}
+// awaitsColumns is SQL for the endpoint and name that the local entry e awaits.
+const awaitsColumns = "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
 
 // waitID finds or creates a wait: the group of a queue's entries that await one destination. The caller must
 // then call countWaiting, so that a trigger deletes the wait if it stays empty.
@@ -96,7 +80,7 @@ func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 
 // stopWaiting makes entries ordinary retries, which are claimed at their due time.
 func (d *database) stopWaiting(ids []int64) error {
-	if err := d.ifVersionAtLeast(waitVersion, func() error { return d.setAwaits(ids, core.Destination{}) }); err != nil {
+	if err := d.setAwaits(ids, core.Destination{}); err != nil {
 		return err
 	}
 	return d.rewindCursors(ids)

@@ -84,35 +84,16 @@ func TestPollingWaitingEntriesWritesNothing(t *testing.T) {
 	equal(t, fileSize(j.db.path+"-wal"), before)
 }
 
-func TestReleasedFilesAreChangedInPlaceAndMigrateWithEveryRow(t *testing.T) {
+func TestReleasedFilesMigrateIntactAndAcceptWaitingEntries(t *testing.T) {
 	files := must(filepath.Glob("../../test/compat/testdata/releases/*/sqlite.db"))
 	if len(files) == 0 {
 		t.Fatal("found no released journals")
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) {
-			ctx, path := t.Context(), tempPath(t)
+			path := tempPath(t)
 			check(t, os.WriteFile(path, must(os.ReadFile(file)), ownerOnly))
-			a := adminAt(t, path)
-			version := must(a.db.version())
-			must(a.RunNow(ctx, Filter{}))
-			equal(t, must(a.Cancel(ctx, Filter{OrderKey: "alice", State: StateWaiting})), Result{Changed: 1})
-			if version >= editVersion {
-				from := core.Destination{Endpoint: must(a.HeldKeys(ctx, Filter{}, 1))[0].Endpoint, Name: "accounts"}
-				equal(t, must(a.Move(ctx, from, core.Destination{Endpoint: "a", Name: "s"})).Retries, 4)
-			}
-			contents := func() []any {
-				return []any{
-					must(a.List(ctx, Filter{}, "", 99)), must(a.List(ctx, scheduled, "", 99)), must(a.HeldKeys(ctx, Filter{}, 99)),
-					must(a.Stats(ctx)), must(a.LocalStats(ctx)), must(a.DeadLetters(ctx, everything, Page{Limit: 99})), must(a.Replays(ctx, 99)),
-				}
-			}
-			before := contents()
-			equal(t, must(a.db.version()), version)
-
 			j := openAt(t, path)
-			equal(t, must(a.db.version()), schemaVersion)
-			equal(t, contents(), before)
 			equal(t, must(j.db.column("PRAGMA integrity_check")), []string{"ok"})
 			addWaiting(j, "", 1)
 			equal(t, len(claimWaiting(j, 9, 0)), 1)

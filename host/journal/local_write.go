@@ -235,13 +235,9 @@ func (d *database) removeLocal(ids []int64) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	version, err := d.version()
-	if err != nil {
-		return err
-	}
 	var queue, line, wait int64
 	queues, lines, waits := make(map[int64]int), make(map[int64]int), make(map[int64]int64)
-	if err := d.eachRow("DELETE FROM local_entries WHERE "+idInList+" RETURNING queue, coalesce(line, 0), coalesce("+waitColumn(version)+", 0)",
+	if err := d.eachRow("DELETE FROM local_entries WHERE "+idInList+" RETURNING queue, coalesce(line, 0), coalesce(wait, 0)",
 		[]any{numberList(ids)}, []any{&queue, &line, &wait},
 		func() bool {
 			queues[queue]++

@@ -96,14 +96,10 @@ func (d *database) endReplay(id int64, state dlq.ReplayState, reason string) err
 
 // readReplays reads the replays that match a SQL clause. Pass true for live if a host is running.
 func (d *database) readReplays(live bool, where string, args ...any) (all []dlq.Replay, err error) {
-	version, err := d.version()
-	if err != nil {
-		return nil, err
-	}
 	var r dlq.Replay
 	var requested, due int64
 	err = d.eachRow(`SELECT id, endpoint, subscription, requested, state, reason, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row,
-		`+editColumns(version, "to_endpoint, to_subscription, waiting, due, error", "'', '', 0, 0, ''")+` FROM replays WHERE `+where, args,
+		to_endpoint, to_subscription, waiting, due, error FROM replays WHERE `+where, args,
 		[]any{
 			&r.ID, &r.Endpoint, &r.Subscription, &requested, &r.State, &r.Reason, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow,
 			&r.ToEndpoint, &r.ToSubscription, &r.Waiting, &due, &r.Error,

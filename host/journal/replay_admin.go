@@ -24,11 +24,6 @@ func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.Rep
 	if err := stored.CheckReplay(&o); err != nil {
 		return nil, err
 	}
-	if o.ToEndpoint+o.ToSubscription != "" {
-		if err := a.checkVersion(ctx, editVersion, "replay to another subscription"); err != nil {
-			return nil, err
-		}
-	}
 	request := replayRequest{o, make(map[subscriptionKey]string)}
 	n, err := a.changeLetters(ctx, f, request.add)
 	if n == 0 {
@@ -64,7 +59,7 @@ func (a *Admin) CancelReplay(ctx context.Context, id string) error {
 }
 
 func (a *Admin) replays(ctx context.Context, where string, args ...any) (replays []dlq.Replay, err error) {
-	err = a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
+	err = a.db.read(ctx, func() error {
 		running, err := hostRunning(a.db.path)
 		if err == nil {
 			replays, err = a.db.readReplays(running, where, args...)
@@ -99,14 +94,11 @@ func (r replayRequest) add(w *database, page string) (total int64, err error) {
 	for _, s := range shares {
 		id := r.ids[s.subscriptionKey]
 		if id == "" {
-			if err := w.queryRow("INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going) VALUES (?, ?, ?, ?, ?, ?) RETURNING id",
-				[]any{s.endpoint, s.subscription, stored.Nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing}, &id); err != nil {
+			const insert = `INSERT INTO replays (endpoint, subscription, requested, rate, trial, keep_going, to_endpoint, to_subscription)
+				VALUES (?, ?, ?, ?, ?, ?, ?, ?) RETURNING id`
+			args := []any{s.endpoint, s.subscription, stored.Nanos(time.Now()), r.Rate, r.Trial, r.KeepGoing, r.ToEndpoint, r.ToSubscription}
+			if err := w.queryRow(insert, args, &id); err != nil {
 				return 0, err
-			}
-			if r.ToEndpoint+r.ToSubscription != "" { // an older file lacks these columns
-				if _, err := w.exec("UPDATE replays SET to_endpoint = ?, to_subscription = ? WHERE id = ?", r.ToEndpoint, r.ToSubscription, stored.ParseID(id)); err != nil {
-					return 0, err
-				}
 			}
 			r.ids[s.subscriptionKey] = id
 		}

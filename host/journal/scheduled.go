@@ -106,17 +106,14 @@ func (d *database) moveDue(c host.JournalClaim) error {
 	return d.countAdded(sharedColumns{endpoint: c.Endpoint}, int64(len(rows)))
 }
 
-// Count returns no counts for a file with an older schema, which [Admin] may have opened.
 func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 	var endpoint string
 	var n int
 	d, counts := s.db, make(map[string]int)
 	err := d.read(ctx, func() error {
-		return d.ifVersionAtLeast(scheduleVersion, func() error {
-			return d.eachRow("SELECT endpoint, named FROM counts WHERE named > 0", nil, []any{&endpoint, &n}, func() bool {
-				counts[endpoint] = n
-				return true
-			})
+		return d.eachRow("SELECT endpoint, named FROM counts WHERE named > 0", nil, []any{&endpoint, &n}, func() bool {
+			counts[endpoint] = n
+			return true
 		})
 	})
 	return counts, err

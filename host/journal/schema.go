@@ -2,7 +2,12 @@
 
 package journal
 
-import "fmt"
+import (
+	"fmt"
+	"io/fs"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
 
 // applicationID marks a SQLite file as a journal. It spells "LSHJ".
 const applicationID = 0x4c53484a
@@ -11,6 +16,7 @@ const applicationID = 0x4c53484a
 const schemaVersion = len(migrations)
 
 // migrations[n] upgrades version n to n+1. Released steps never change: append a new one.
+// The import in package pgjournal reads these tables too.
 var migrations = [...]string{`
 CREATE TABLE entries (
 	id           INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -145,21 +151,30 @@ CREATE TRIGGER scheduled_delete AFTER DELETE ON scheduled BEGIN
 END;
 `, waitSchema}
 
-const (
-	// deadLetterVersion is the first schema version with a dead-letter store.
-	deadLetterVersion = 2
-	// editVersion added edits, the index of message IDs, and the target and retries of a replay.
-	editVersion = 4
-	// scheduleVersion added named messages, and the count of scheduled ones.
-	scheduleVersion = 5
-)
+// Migrate upgrades an existing journal to the current format, as [Open] does, and returns its formats
+// before and after. It leaves a current file alone, even while a host has it open. An older file must
+// not be in use ([ErrInUse]). If there is no journal at path, the error matches [fs.ErrNotExist].
+func Migrate(path string) (from, to int, err error) {
+	if stored.IsMistakenPath(path) {
+		return 0, 0, fmt.Errorf("%w: %w", fs.ErrNotExist, errAddress)
+	}
+	_, from, err = findExisting(path)
+	if err != nil {
+		return 0, 0, wrapError(path, err)
+	}
+	if from == schemaVersion {
+		return from, from, nil
+	}
+	j, err := Open(path)
+	if err != nil {
+		return 0, 0, err
+	}
+	return from, schemaVersion, j.Close()
+}
 
 // version returns the schema version, which is 0 for an empty database. It refuses other
 // applications' databases and newer journals.
 func (d *database) version() (int, error) {
-	if d.migrated {
-		return schemaVersion, nil // skip the query, which would cost more than the frequent polls that call this method
-	}
 	var id, version, objects int
 	err := d.queryRow(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
 		FROM pragma_application_id, pragma_user_version`, nil, &id, &version, &objects)
@@ -177,31 +192,6 @@ func (d *database) version() (int, error) {
 	}
 	return version, nil
 }
-
-// ifVersionAtLeast calls f unless the file's schema is older than version. Admin must
-// not upgrade the file, because an older host may still be using it.
-func (d *database) ifVersionAtLeast(version int, f func() error) error {
-	if current, err := d.version(); err != nil || current < version {
-		return err
-	}
-	return f()
-}
-
-// editColumns returns the SQL in columns if the file has at least editVersion, and otherwise the SQL in older.
-func editColumns(version int, columns, older string) string {
-	if version < editVersion {
-		return older
-	}
-	return columns
-}
-
-// letterTime returns the SQL expression for a dead letter's Time.
-func letterTime(version int) string {
-	return editColumns(version, "coalesce(first_stored, time)", "+time")
-}
-
-// letterOriginal returns the SQL expression for a dead letter's message as it was before any edit.
-func letterOriginal(version int) string { return editColumns(version, "original", "NULL") }
 
 // migrate brings the schema up to date. It runs in the caller's transaction.
 func (d *database) migrate() error {

@@ -8,8 +8,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/sources"
 )
 
-// sourcesSchema is applied outside the migrations, so that earlier releases, which ignore the table, can still
-// open the file.
+// sourcesSchema is not one of the migrations. The first write creates the table, so a file of any format may lack it.
 const sourcesSchema = `CREATE TABLE IF NOT EXISTS sources (
 	id     INTEGER PRIMARY KEY CHECK (id = 1),
 	record BLOB NOT NULL -- sources.Record as JSON

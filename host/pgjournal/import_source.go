@@ -17,28 +17,17 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// The SQLite schema versions that added dead letters, local retries, edits, named messages and waits.
-// Importing a later version needs a change here.
-const (
-	sqliteLettersVersion = 2
-	sqliteLocalVersion   = 3
-	sqliteEditVersion    = 4
-	sqliteNamedVersion   = 5
-	sqliteWaitsVersion   = 6
-)
-
 // sqliteSource reads a snapshot of a SQLite journal. It queries the tables directly,
 // because journal.Admin omits some columns, and so that damaged messages are copied
 // unchanged.
 type sqliteSource struct {
-	admin   *journal.Admin
-	db      *sql.DB
-	tx      *sql.Tx
-	version int
+	admin *journal.Admin
+	db    *sql.DB
+	tx    *sql.Tx
 }
 
 func openSource(ctx context.Context, path string) (*sqliteSource, error) {
-	admin, err := journal.OpenAdmin(path) // OpenAdmin fails if the file is not a journal
+	admin, err := journal.OpenAdmin(path) // OpenAdmin fails if the file is not a journal in the current format
 	if err != nil {
 		return nil, err
 	}
@@ -60,12 +49,7 @@ func (s *sqliteSource) begin(ctx context.Context, path string) (err error) {
 	if s.db, err = sql.Open("sqlite", (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&_pragma=busy_timeout(10000)"}).String()); err != nil {
 		return err
 	}
-	if s.tx, err = s.db.BeginTx(ctx, nil); err != nil {
-		return err
-	}
-	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteWaitsVersion {
-		err = fmt.Errorf("format %d cannot be imported: upgrade longshore", s.version)
-	}
+	s.tx, err = s.db.BeginTx(ctx, nil)
 	return err
 }
 
@@ -88,12 +72,8 @@ func (s *sqliteSource) close() {
 	_ = s.admin.Close()
 }
 
-// eachRow scans each row of a query into dest and calls next. It does nothing if the
-// file's schema is older than version.
-func (s *sqliteSource) eachRow(ctx context.Context, version int, query string, dest []any, next func() error) error {
-	if s.version < version {
-		return nil
-	}
+// eachRow scans each row of a query into dest and calls next.
+func (s *sqliteSource) eachRow(ctx context.Context, query string, dest []any, next func() error) error {
 	rows, err := s.tx.QueryContext(ctx, query)
 	if err != nil {
 		return err
@@ -111,26 +91,23 @@ func (s *sqliteSource) eachRow(ctx context.Context, version int, query string, d
 }
 
 func (s *sqliteSource) copies(ctx context.Context, visit visitor[entryRow]) error {
-	return s.entries(ctx, 1, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message, '', '' FROM entries ORDER BY id", visit)
+	return s.entries(ctx, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message, '', '' FROM entries ORDER BY id", visit)
 }
 
 func (s *sqliteSource) local(ctx context.Context, visit visitor[entryRow]) error {
-	awaits := "'', ''"
-	if s.version >= sqliteWaitsVersion {
-		awaits = "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
-	}
-	return s.entries(ctx, sqliteLocalVersion, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body,
+	const awaits = "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
+	return s.entries(ctx, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body,
 		`+awaits+` FROM local_entries e CROSS JOIN local_queues q ON q.id = e.queue ORDER BY e.id`, visit)
 }
 
-func (s *sqliteSource) entries(ctx context.Context, version int, local bool, query string, visit visitor[entryRow]) error {
+func (s *sqliteSource) entries(ctx context.Context, local bool, query string, visit visitor[entryRow]) error {
 	row := entryRow{local: local}
 	var due int64
 	dest := []any{
 		&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body,
 		&row.awaits.Endpoint, &row.awaits.Name,
 	}
-	return s.eachRow(ctx, version, query, dest, func() error {
+	return s.eachRow(ctx, query, dest, func() error {
 		e := row
 		_ = e.decode() // ignore the error: a damaged entry is imported too, and parked when claimed
 		e.Due, e.size, e.body = time.Unix(0, due), e.Copy.Message.Size()+e.retry.Message.Size(), append([]byte{}, e.body...)
@@ -146,7 +123,7 @@ type sourceNamed struct {
 
 func (s *sqliteSource) named(ctx context.Context, visit visitor[sourceNamed]) error {
 	var m sourceNamed
-	return s.eachRow(ctx, sqliteNamedVersion, "SELECT name, endpoint, due, message FROM scheduled ORDER BY name", []any{&m.name, &m.endpoint, &m.due, &m.body},
+	return s.eachRow(ctx, "SELECT name, endpoint, due, message FROM scheduled ORDER BY name", []any{&m.name, &m.endpoint, &m.due, &m.body},
 		func() error { return visit(m, len(m.body), "named", m.name, fmt.Sprint(m.due), m.endpoint, m.body) })
 }
 
@@ -156,21 +133,14 @@ type sourceLetter struct {
 }
 
 func (s *sqliteSource) letters(ctx context.Context, visit visitor[sourceLetter]) error {
-	reserved := "''"
-	if s.version >= sqliteLocalVersion {
-		reserved = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
-	}
-	added := "NULL, NULL"
-	if s.version >= sqliteEditVersion {
-		added = "original, first_stored"
-	}
+	const reserved = "coalesce((SELECT group_concat(hex(k.key), ' ') FROM local_holds h JOIN local_lines k ON k.id = h.line WHERE h.letter = l.id), '')"
 	var (
 		row                    sourceLetter
 		saved                  int64
 		firstStored            sql.NullInt64
 		keys, details, message string
 	)
-	return s.eachRow(ctx, sqliteLettersVersion, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message, `+added+`,
+	return s.eachRow(ctx, `SELECT l.id, endpoint, subscription, time, coalesce(key, ''), message_id, error, details, message, original, first_stored,
 		coalesce((SELECT replay FROM replay_queue WHERE letter = l.id), 0), `+reserved+" FROM letters l CROSS JOIN letter_groups g ON g.id = group_id ORDER BY l.id",
 		[]any{&row.ID, &row.Endpoint, &row.Subscription, &saved, &row.Key, &row.MessageID, &row.Error, &details, &message, &row.original, &firstStored, &row.replay, &keys}, func() error {
 			l := row
@@ -193,12 +163,8 @@ func (s *sqliteSource) replays(ctx context.Context) (map[int64]*dlq.Replay, erro
 	var r dlq.Replay
 	var id, requested int64
 	all := make(map[int64]*dlq.Replay)
-	target := "'', ''"
-	if s.version >= sqliteEditVersion {
-		target = "to_endpoint, to_subscription"
-	}
-	return all, s.eachRow(ctx, sqliteLettersVersion, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row,
-		`+target+` FROM replays WHERE state = 'running'`,
+	return all, s.eachRow(ctx, `SELECT id, endpoint, subscription, requested, total, succeeded, failed, pending, rate, trial, keep_going, starts, failed_in_a_row,
+		to_endpoint, to_subscription FROM replays WHERE state = 'running'`,
 		[]any{&id, &r.Endpoint, &r.Subscription, &requested, &r.Total, &r.Succeeded, &r.Failed, &r.Pending, &r.Rate, &r.Trial, &r.KeepGoing, &r.Starts, &r.FailedInARow, &r.ToEndpoint, &r.ToSubscription},
 		func() error {
 			r.Requested = time.Unix(0, requested)

@@ -98,16 +98,6 @@ func TestImportNeverReplacesANamedMessage(t *testing.T) {
 	equal(t, must(j.Import(ctx, path)), Imported{Skipped: 2})
 }
 
-func TestImportNeedsTheMigrationOnlyForNamedMessages(t *testing.T) {
-	t.Parallel()
-	ctx, pool := t.Context(), newPool(t)
-	installSchema(t, pool, minSchema)
-	j := open(t, pool, "shop", WithoutMigration())
-	must(j.Import(ctx, sqliteWithNames(t)))
-	_, err := j.Import(ctx, sqliteWithNames(t, "x"))
-	equal(t, err, ErrNeedsMigration)
-}
-
 func TestFailedImportAddsNothing(t *testing.T) {
 	j, _ := twoReplicas(t)
 	ctx := t.Context()
@@ -129,15 +119,22 @@ func TestFailedImportAddsNothing(t *testing.T) {
 	equal(t, must(j.Import(ctx, path)).Skipped, 0)
 }
 
-func TestImportReadsEarlierFormats(t *testing.T) {
+func TestImportRefusesAnOlderFormatUntilItIsMigrated(t *testing.T) {
 	for name, replays := range map[string]int{"v1.db": 0, "v2.db": 1} {
 		t.Run(name, func(t *testing.T) {
 			j, _ := twoReplicas(t)
 			ctx, path := t.Context(), filepath.Join(t.TempDir(), name)
 			original := must(os.ReadFile(filepath.Join("../journal/testdata", name)))
 			succeed(t, os.WriteFile(path, original, 0o600))
-			imported := must(j.Import(ctx, path))
+			_, err := j.Import(ctx, path)
+			equal(t, err, journal.ErrNeedsMigration)
 			equal(t, must(os.ReadFile(path)), original)
+
+			_, _, err = journal.Migrate(path)
+			succeed(t, err)
+			migrated := must(os.ReadFile(path))
+			imported := must(j.Import(ctx, path))
+			equal(t, must(os.ReadFile(path)), migrated)
 			a := must(journal.OpenAdmin(path))
 			defer a.Close()
 			for _, f := range []journal.Filter{anyEntry, anyScheduled} {

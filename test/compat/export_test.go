@@ -26,7 +26,7 @@ func TestDeadLetterExportsImportWholeAndReplay(t *testing.T) {
 func checkExport(t *testing.T, release string) {
 	export := filepath.Join(release, "export.jsonl")
 	want := parseExport(t, read(t, export))
-	wantExport(t, copySQLite(t, filepath.Join(release, "sqlite.db")), want)
+	wantExport(t, migratedSQLite(t, filepath.Join(release, "sqlite.db")), want)
 
 	path := filepath.Join(t.TempDir(), "new.db")
 	j, admin := openSQLite(t, path)

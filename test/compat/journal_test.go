@@ -3,8 +3,12 @@
 package compat_test
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,8 +22,18 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
+
+// journaledService is a service file without a broker. Its argument is the journal's settings.
+const journaledService = `
+journal: {%s}
+endpoints:
+  bus: {transport: pipe, stdio: true}
+subscriptions:
+  - {from: bus, name: input, forward: {to: bus, name: output}}
+`
 
 func TestSQLiteJournalsListAndRunTheirStoredWork(t *testing.T) {
 	t.Parallel()
@@ -33,6 +47,36 @@ func TestSQLiteJournalsListAndRunTheirStoredWork(t *testing.T) {
 	})
 }
 
+func TestToolsLeaveAnOldSQLiteFormatToJournalMigrate(t *testing.T) {
+	t.Parallel()
+	const recorded = "testdata/releases/2fb84b73/sqlite.db"
+	path := copySQLite(t, recorded)
+	service := filetest.Temp(t, "service.yaml", fmt.Appendf(nil, journaledService, fmt.Sprintf("path: %q", path)))
+	const advice = `run "longshore journal migrate"`
+	wantExit(t, 3, advice, "retries", "list", path)
+	wantExit(t, 3, advice, "find", service, "alice")
+	wantExit(t, 3, advice, "erase", path, "--key", "alice", "--yes")
+	wantExit(t, 0, "will be migrated", "doctor", service)
+	if !bytes.Equal(read(t, path), read(t, recorded)) {
+		t.Error("a tool has changed the file")
+	}
+	wantExit(t, 0, "Migrated the schema from version 5 to", "journal", "migrate", service)
+	wantExit(t, 0, "up to date", "journal", "migrate", path)
+}
+
+// wantExit runs the CLI, and checks its exit status and a part of its output.
+func wantExit(t *testing.T, status int, text string, args ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != status || !strings.Contains(string(out), text) {
+		t.Errorf("longshore %s: got %v, want status %d and %q:\n%s", strings.Join(args, " "), err, status, text, out)
+	}
+}
+
 func checkNamedSQLite(t *testing.T, release string) {
 	path := copySQLite(t, filepath.Join(release, "named-sqlite.db"))
 	j, admin := openSQLite(t, path)
@@ -41,12 +85,8 @@ func checkNamedSQLite(t *testing.T, release string) {
 }
 
 func checkSQLite(t *testing.T, release string) {
-	path := copySQLite(t, filepath.Join(release, "sqlite.db"))
-	listing := filepath.Join(release, "sqlite.json")
-	wantListing(t, path, listing)
-	migrated, _ := openSQLite(t, path)
-	check(t, migrated.Close())
-	wantListing(t, path, listing)
+	path := migratedSQLite(t, filepath.Join(release, "sqlite.db"))
+	wantListing(t, path, filepath.Join(release, "sqlite.json"))
 
 	j, admin := openSQLite(t, path)
 	s := newShop(t, j, admin)
@@ -58,6 +98,14 @@ func copySQLite(t *testing.T, stored string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sqlite.db")
 	check(t, os.WriteFile(path, read(t, stored), 0o600))
+	return path
+}
+
+// migratedSQLite returns a copy of a recorded journal, which the CLI has migrated.
+func migratedSQLite(t *testing.T, stored string) string {
+	t.Helper()
+	path := copySQLite(t, stored)
+	longshore(t, "", "", "journal", "migrate", path)
 	return path
 }
 

@@ -118,11 +118,15 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 }
 
 // checkJournal checks that a SQLite journal can be opened or created. It neither
-// creates the file nor takes its lock.
+// creates nor migrates the file, and does not take its lock.
 func (r *Report) checkJournal(ctx context.Context, path string, names configuredNames) {
 	admin, err := journal.OpenAdmin(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		r.Add("journal", path+" will be created", checkDirectory(filepath.Dir(path)))
+		return
+	}
+	if errors.Is(err, journal.ErrNeedsMigration) {
+		r.Add("journal", stored.PrintablePath(path)+" has an older format, and will be migrated at startup", nil)
 		return
 	}
 	if err == nil {

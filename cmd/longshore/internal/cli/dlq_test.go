@@ -79,7 +79,7 @@ func TestJournalPathStandsInForTheServiceFile(t *testing.T) {
 		step{"dlq list store", 0, "orders@in"},
 		step{"retries list service.yaml -o json", 0, `"orphaned": true`},
 		step{"retries list store", 0, "Total for old: 0 waiting, 1 parked\n"},
-		step{"journal migrate store", 2, "the first argument is a SQLite file"},
+		step{"journal import store other.db", 2, "the first argument is a SQLite file"},
 		step{"dlq list store --service orders", 2, "applies only to a PostgreSQL URL"},
 	)
 }

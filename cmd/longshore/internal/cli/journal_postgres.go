@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
@@ -20,10 +21,9 @@ import (
 func (a *App) journalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "journal",
-		Short: "Migrate a PostgreSQL journal, or import a SQLite journal",
-		Long: `Set up a PostgreSQL journal. JOURNAL is its URL, with the password in PGPASSWORD, or
-a service file with journal: {postgres: URL, service: NAME}. The default is
-$LONGSHORE_JOURNAL.
+		Short: "Migrate a journal, or import one from SQLite into PostgreSQL",
+		Long: `Set up or upgrade a journal. JOURNAL is a service file, a SQLite file, or a
+PostgreSQL URL with the password in PGPASSWORD. The default is $LONGSHORE_JOURNAL.
 
 To see what a journal holds, use longshore retries, scheduled and dlq.`,
 		Example: `  longshore journal migrate service.yaml
@@ -43,18 +43,23 @@ func (a *App) journalMigrateCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "migrate [JOURNAL] [--sql]",
-		Short: "Create or update the PostgreSQL schema",
-		Long: `Create or update the PostgreSQL schema named longshore, which all services in the
-database share. It is safe to repeat, and safe while services are running.
+		Short: "Update a journal's schema",
+		Long: `Update a journal's schema. It is safe to repeat. longshore run does this at startup,
+unless the journal has migrate: false.
 
-longshore run does this at startup, unless the journal has migrate: false.
+In PostgreSQL, create or update the schema named longshore, which all services in the
+database share. They can keep running. If a lock is held for a minute, the command fails.
 
-With --sql, print the migration for psql, goose or Flyway, without connecting. The
-script is all or nothing, and fails unless the schema has the version --from. To find
-that version, run SELECT max(version) FROM longshore.migrations.
+For a SQLite file, stop the service first, and run the command as the service's user.
+A release with an older format cannot open the file afterwards.
+
+With --sql, print the PostgreSQL migration for psql, goose or Flyway, without
+connecting. The script is all or nothing, and fails unless the schema has the version
+--from. To find that version, run SELECT max(version) FROM longshore.migrations.
 
 JSON output has the schema versions from and to, and with --sql the script as sql.`,
 		Example: `  longshore journal migrate postgres://owner@db/shop
+  longshore journal migrate retries.db
   longshore journal migrate --sql --from 2 > 00042_longshore.sql`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -90,11 +95,16 @@ func (a *App) printMigration(cmd *cobra.Command, from, to int, output string) er
 }
 
 func (a *App) migrate(cmd *cobra.Command, location, output string) error {
-	c, f, err := a.locatePostgres(cmd, location, "a SQLite journal needs no migration, because longshore run updates it")
+	c, f, err := a.locateJournal(cmd, location)
 	if err != nil {
 		return err
 	}
-	from, to, err := postgres.Migrate(cmd.Context(), c)
+	var from, to int
+	if c.Postgres != "" {
+		from, to, err = postgres.Migrate(cmd.Context(), c)
+	} else {
+		from, to, err = journal.Migrate(c.Path)
+	}
 	if err != nil {
 		return openError(f, err)
 	}
@@ -133,7 +143,7 @@ Copies include the scheduled messages without a name.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, f, err := a.locatePostgres(cmd, args[0], "replace path with postgres: URL and service: NAME, which say where to import to")
+			c, f, err := a.locatePostgres(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -159,12 +169,13 @@ Copies include the scheduled messages without a name.`,
 }
 
 // locatePostgres returns the PostgreSQL journal that an argument names, and its service file if it
-// has one. fix is the advice for a service file with a SQLite journal.
-func (a *App) locatePostgres(cmd *cobra.Command, location, fix string) (storage.Config, *config.File, error) {
+// has one.
+func (a *App) locatePostgres(cmd *cobra.Command, location string) (storage.Config, *config.File, error) {
 	c, f, err := a.locateJournal(cmd, location)
 	switch {
 	case err != nil || c.Postgres != "":
 	case f != nil:
+		const fix = "replace path with postgres: URL and service: NAME, which say where to import to"
 		err = &config.Error{File: location, Problems: []config.Problem{{Position: f.At("journal.path"), Message: "this command needs a PostgreSQL journal", Fix: fix}}}
 	default:
 		err = &usageError{cmd.CommandPath(), errors.New("the first argument is a SQLite file: give a PostgreSQL URL or a service file first")}

@@ -133,10 +133,7 @@ var operations = []operation{
 	},
 	{command: "move status", args: "--wait 2m -o json", want: `"drained": true`, before: (*shop).holdRetryInMove, onSQLite: noMoves},
 
-	{
-		command: "journal migrate", want: "The schema is up to date",
-		onSQLite: &refusal{ExitUsage, "service.yaml:1:11: this command needs a PostgreSQL journal; a SQLite journal needs no migration"},
-	},
+	{command: "journal migrate", want: "The schema is up to date"},
 	{
 		command: "journal import", args: "./earlier.db", want: "and 1 dead letter.", effect: places{"imported": "dead_letter orders@in"},
 		before:   func(s *shop) { writeJournal(s.T, s.path("earlier.db"), deadLetter("orders", "imported")) },
