@@ -75,14 +75,7 @@ func (a admin) HostRunning() (running bool, err error) {
 
 func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 	if err := a.read(ctx, func() error {
-		hasCounter, err := a.d.hasSchedule(ctx)
-		switch {
-		case err != nil:
-		case hasCounter:
-			all, err = a.d.stats(ctx, scheduledCopies)
-		default:
-			all, err = a.d.stats(ctx, countUnnamed)
-		}
+		all, err = a.d.stats(ctx)
 		return err
 	}); err != nil {
 		return nil, err
@@ -99,9 +92,6 @@ func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 
 func (a admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
 	err = a.read(ctx, func() error {
-		if err := a.d.findWaits(ctx); err != nil {
-			return err
-		}
 		all, err = a.d.localStats(ctx)
 		return err
 	})
@@ -175,14 +165,10 @@ func (a admin) listing() stored.Listing {
 }
 
 func (a admin) listNumbered(ctx context.Context, s stored.Selection, after int64, limit int) (page []journal.Entry, err error) {
-	endpoint, name, err := a.awaitsColumns(ctx)
-	if err != nil {
-		return nil, err
-	}
 	var row entryRow
 	var state journal.State
 	query, c := a.entriesQuery(s, "*", after, false, limit)
-	query = "SELECT " + entryColumns + ", " + entryState + ", " + endpoint + ", " + name +
+	query = "SELECT " + entryColumns + ", " + entryState + ", awaits_endpoint, awaits_name" +
 		" FROM " + limitByBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
 	dest := append(row.dest(a.d), &state, scanText(&row.awaits.Endpoint), scanText(&row.awaits.Name))
 	if err := a.eachRow(ctx, query, c, dest, func() {
@@ -210,15 +196,11 @@ func (a admin) HeldKeys(ctx context.Context, f journal.Filter, limit int) (keys 
 	if err := stored.CheckPage("", limit); err != nil {
 		return nil, err
 	}
-	endpoint, name, err := a.awaitsColumns(ctx)
-	if err != nil {
-		return nil, err
-	}
 	const first = " FROM longshore.entries WHERE line = l.id AND l.letters = 0 ORDER BY id + 0 LIMIT 1)"
 	var k journal.HeldKey
 	c := a.d.newCondition()
 	query := "SELECT " + queueNamesSQL("l") + ", key, held, coalesce((SELECT id::text" + first + ", ''), (SELECT due" + first + `,
-		coalesce((SELECT min(letter + 0)::text FROM longshore.holds WHERE line = l.id), ''), (SELECT ` + endpoint + first + ", (SELECT " + name + first + `
+		coalesce((SELECT min(letter + 0)::text FROM longshore.holds WHERE line = l.id), ''), (SELECT awaits_endpoint` + first + ", (SELECT awaits_name" + first + `
 		FROM (SELECT *, longshore.held_in(entries, letters) AS held FROM longshore.lines WHERE ` + lineCondition(c, f.Endpoint, f.Subscription, f.OrderKey) + " ORDER BY held DESC, key, id LIMIT " + c.arg(limit) + ") l ORDER BY held DESC, key, id"
 	dest := []any{
 		scanText(&k.Endpoint), scanText(&k.Subscription), scanText(&k.Key), &k.Held, &k.First, a.d.scanTime(&k.Due), &k.DeadLetter,

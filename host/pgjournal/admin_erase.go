@@ -24,7 +24,7 @@ func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) 
 		if err := e.d.eachRow(ctx, "SELECT coalesce(max(id), 0) FROM longshore.entries", nil, []any{&entry}, func() {}); err != nil {
 			return err
 		}
-		return e.d.eachScheduled(ctx, "SELECT name FROM longshore.scheduled WHERE service = $1 ORDER BY name DESC LIMIT 1",
+		return e.d.eachRow(ctx, "SELECT name FROM longshore.scheduled WHERE service = $1 ORDER BY name DESC LIMIT 1",
 			[]any{e.d.service}, []any{scanText(&name)}, func() {})
 	})
 	return entry, name, err

@@ -40,7 +40,7 @@ func (a admin) listNamed(ctx context.Context, s stored.Selection, after string, 
 	rows, c := a.namedQuery(s, "*", after, limit)
 	query := "SELECT name, endpoint, due, body FROM " + limitByBytes(rows, "name", c.arg(stored.PageBytes)) + " s ORDER BY name"
 	err = a.read(ctx, func() error {
-		return a.d.eachScheduled(ctx, query, c.args, []any{scanText(&name), scanText(&endpoint), a.d.scanTime(&due), &body}, func() {
+		return a.d.eachRow(ctx, query, c.args, []any{scanText(&name), scanText(&endpoint), a.d.scanTime(&due), &body}, func() {
 			page = append(page, stored.ShowNamed(name, endpoint, due, body))
 		})
 	})
@@ -54,9 +54,6 @@ type namedChange func(c *condition) string
 // changeNamed changes the matching named messages, page by page. It does not take the service's lock,
 // and it skips messages whose rows another transaction has locked.
 func (a admin) changeNamed(ctx context.Context, s stored.Selection, change namedChange) (total journal.Result, err error) {
-	if exists, err := a.d.hasSchedule(ctx); !exists {
-		return total, a.d.wrapError(err)
-	}
 	for after := ""; ; {
 		statement, c := a.namedStatement(s, after, change)
 		var changed, found int

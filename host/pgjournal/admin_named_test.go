@@ -112,27 +112,3 @@ func TestDamagedNamedMessageIsListedAndThenParked(t *testing.T) {
 	equal(t, must(j.Admin().List(ctx, anyEntry, "", 9))[0].Err, stored.ErrDamaged)
 	equal(t, must(j.Admin().Stats(ctx)), []host.JournalStats{{Endpoint: "bus", Scheduled: 1, Parked: 1, NextDue: epoch.Add(time.Hour)}})
 }
-
-func TestDelayedPublishesAreScheduledBeforeAndAfterTheMigration(t *testing.T) {
-	t.Parallel()
-	for version := minSchema; version <= 3; version++ {
-		ctx, pool := t.Context(), newPool(t)
-		installSchema(t, pool, version)
-		j := open(t, pool, "shop", WithoutMigration())
-		a := j.Admin()
-		must(j.Write(ctx, delayedCopies(3)))
-		must(j.Write(ctx, copies(1)))
-		equal(t, must(moveEndpoint(ctx, j, "bus", "new")), journal.Moved{Retries: 1, Scheduled: 3})
-		equal(t, must(a.Stats(ctx)), []host.JournalStats{{Endpoint: "new", Waiting: 1, Scheduled: 3, NextDue: epoch}})
-		equal(t, len(must(a.List(ctx, anyScheduled, "", 9))), 3)
-		equal(t, must(a.RunNow(ctx, anyEntry)), journal.Result{Changed: 1})
-		equal(t, must(a.RunNow(ctx, anyScheduled)), journal.Result{Changed: 3})
-		equal(t, must(a.Cancel(ctx, anyEntry)), journal.Result{Changed: 1})
-		equal(t, must(a.Cancel(ctx, journal.Filter{IDs: []string{"1", "name:x"}})), journal.Result{Changed: 1})
-
-		_, _, err := Migrate(ctx, pool)
-		succeed(t, err)
-		putNamed(t, j, epoch, "x")
-		equal(t, must(a.Stats(ctx)), []host.JournalStats{{Endpoint: "bus", Scheduled: 1, NextDue: epoch}, {Endpoint: "new", Scheduled: 2, NextDue: epoch}})
-	}
-}

@@ -111,18 +111,14 @@ func (m *renamer) renameQueue(ctx context.Context, source sourceQueue) error {
 	subscription := cmp.Or(m.to.Name, source.subscription)
 	queues := m.d.newQueueSet()
 	target := queues.id(source.local, m.to.Endpoint, subscription)
-	hasCounter, err := m.d.hasSchedule(ctx) // the result stays valid, because a migration must wait for this transaction
-	if err != nil {
-		return err
-	}
 	var letters int
 	if err := m.send(ctx, func(b *pgx.Batch) {
 		queues.create(b)
 		b.Queue("UPDATE longshore.entries SET queue = $2, subscription = CASE WHEN local THEN $3 ELSE subscription END WHERE queue = $1", source.id, target, []byte(subscription))
 		b.Queue("UPDATE longshore.queues t SET (entries, parked) = (SELECT t.entries + entries, t.parked + parked FROM longshore.queues WHERE id = $1) WHERE id = $2", source.id, target)
 		b.Queue("UPDATE longshore.queues SET entries = 0, parked = 0 WHERE id = $1", source.id)
-		if hasCounter && !source.local {
-			// Recount, because older releases do not update this column when they move entries.
+		if !source.local {
+			// Recount, because the stored counts can be wrong; see scheduledCopies.
 			b.Queue("UPDATE longshore.queues q SET scheduled = "+countUnnamed+" WHERE id IN ($1, $2)", source.id, target)
 		}
 		b.Queue(`WITH groups AS MATERIALIZED (

@@ -22,18 +22,9 @@ func (a admin) Services(ctx context.Context) (names, others []string, _ error) {
 }
 
 func listServices(ctx context.Context, pool *pool) (names, others []string, err error) {
-	var hasScheduled, hasSources bool // older schemas lack the tables
-	const hasTables = "SELECT to_regclass('longshore.scheduled') IS NOT NULL, to_regclass('longshore.sources') IS NOT NULL"
-	if err := pool.QueryRow(ctx, hasTables).Scan(&hasScheduled, &hasSources); err != nil {
-		return nil, nil, err
-	}
-	senders := "SELECT service FROM longshore.relays UNION " + servicesIn("longshore.outbox")
-	if hasScheduled {
-		senders += " UNION " + servicesIn("longshore.scheduled")
-	}
-	if hasSources { // also list a stopped service whose messages are all still on the broker
-		senders += " UNION SELECT service FROM longshore.sources"
-	}
+	// The table sources also lists a stopped service whose messages are all still on the broker.
+	senders := "SELECT service FROM longshore.relays UNION SELECT service FROM longshore.sources UNION " +
+		servicesIn("longshore.outbox") + " UNION " + servicesIn("longshore.scheduled")
 	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
 		SELECT ARRAY(SELECT service FROM known ORDER BY 1), ARRAY(` + senders + ` EXCEPT SELECT service FROM known ORDER BY 1)`
 	err = pool.QueryRow(ctx, query).Scan(&names, &others)

@@ -22,10 +22,10 @@ const (
 
 // Check returns the live replicas of the service, oldest first, and warnings about conditions in
 // the database that slow the journal down or let a failover lose messages, and about a missing
-// migration or privilege. Each warning ends with its fix.
+// privilege. Each warning ends with its fix.
 func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings []string, err error) {
 	var live []shared.Replica
-	var pid, version int
+	var pid int
 	var replication replication
 	var counters observation
 	var cachesIDs bool
@@ -33,7 +33,7 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 		j.db.readReplicas(b, &live)
 		replication.read(b)
 		observe(b, &counters, false)
-		b.Queue("SELECT max(version), " + outboxCachesIDs + " FROM longshore.migrations").QueryRow(scanInto(&version, &cachesIDs))
+		b.Queue("SELECT " + outboxCachesIDs).QueryRow(scanInto(&cachesIDs))
 		queueEach(b, `SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND coalesce(backend_xmin, backend_xid) IS NOT NULL
 			AND (xact_start < now() - $1::interval OR greatest(age(backend_xmin), age(backend_xid)) > $2) AND pid <> pg_backend_pid()
 			ORDER BY age(backend_xid) DESC NULLS LAST, xact_start LIMIT 1`, []any{oldTransaction, oldTransactionAge}, []any{&pid}, func() {
@@ -50,11 +50,6 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 	case cachesIDs:
 		warnings = append(warnings, "the outbox's sequence has a CACHE above 1, so its messages can overtake each other, and a backup slows it down: "+
 			`run "ALTER SEQUENCE longshore.outbox_id_seq CACHE 1" as its owner`)
-	case version < len(migrations):
-		warnings = append(warnings, fmt.Sprintf(`the schema has version %d, but the latest is %d; scheduling a message by name needs version 4, `+
-			`find and erase need version 5 to know the queues, a shared rate limit needs version 6, version 7 adds a missing grant, `+
-			`and version 8 lets publishes wait for a broker without being retried: `+
-			`run "longshore journal migrate", or start the service with migrations on, as the owner of the tables`, version, len(migrations)))
 	case counters.epoch == (outboxEpoch{}):
 		warnings = append(warnings, "this role cannot read the outbox's sequences, so a backup slows the outbox down: "+
 			`run "GRANT SELECT ON SEQUENCE longshore.outbox_id_seq, longshore.outbox_moves TO PUBLIC" as their owner`)

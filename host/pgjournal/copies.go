@@ -120,20 +120,20 @@ func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
 	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
 	}
-	all, err := j.db.stats(ctx, scheduledCopies)
+	all, err := j.db.stats(ctx)
 	return slices.DeleteFunc(all, func(s host.JournalStats) bool {
 		return j.replica.servedElsewhere(core.Destination{Endpoint: s.Endpoint})
 	}), j.db.wrapError(err)
 }
 
-// scheduledCopies is SQL for the number of scheduled messages in the queue q. Older schemas lack the
-// column. The value is clamped, because "retries move" in older releases does not update it.
-const scheduledCopies = "greatest(least(coalesce((to_jsonb(q) ->> 'scheduled')::bigint, 0), entries - parked), 0)"
+// scheduledCopies is SQL for the number of scheduled messages in the queue q. The value is clamped, because
+// the stored count is wrong if an older release has moved the queue's entries.
+const scheduledCopies = "greatest(least(q.scheduled, entries - parked), 0)"
 
-// stats returns the totals of the copies. The argument scheduled is a SQL expression: scheduledCopies or countUnnamed.
-func (d *database) stats(ctx context.Context, scheduled string) (all []host.JournalStats, err error) {
+// stats returns the totals of the copies.
+func (d *database) stats(ctx context.Context) (all []host.JournalStats, err error) {
 	var s host.JournalStats
-	err = d.eachRow(ctx, "SELECT endpoint, entries - parked, "+scheduled+", parked, least("+earliestDue+", "+earliestLease+`, $2)
+	err = d.eachRow(ctx, "SELECT endpoint, entries - parked, "+scheduledCopies+", parked, least("+earliestDue+", "+earliestLease+`, $2)
 		FROM longshore.queues q WHERE service = $1 AND NOT local AND entries > 0 ORDER BY endpoint`, []any{d.service, neverDue},
 		[]any{scanText(&s.Endpoint), &s.Waiting, &s.Scheduled, &s.Parked, d.scanTime(&s.NextDue)}, func() {
 			s.Waiting -= s.Scheduled

@@ -35,14 +35,11 @@ type database struct {
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
-	abandoned    abandonedTxs
-	writes       shared.OutboxWrites
-	locks        lockWatch
-	sizes        tableSizes
-	scheduleSeen atomic.Bool // true once the schema is known to have the scheduled table
-	sourcesSeen  atomic.Bool // true once the schema is known to have the sources table
-	hasWaits     atomic.Bool // true if the schema has the table of waits; without it, the journal ignores Awaits
-	keyLanes     atomic.Bool // true if outbox messages are ordered by key across destinations
+	abandoned abandonedTxs
+	writes    shared.OutboxWrites
+	locks     lockWatch
+	sizes     tableSizes
+	keyLanes  atomic.Bool // true if outbox messages are ordered by key across destinations
 
 	standbyMissing atomic.Bool // true if heartbeats fail because no synchronous standby is connected
 

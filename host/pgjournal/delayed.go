@@ -13,7 +13,7 @@ import (
 )
 
 // isDelayed is a SQL condition for delayed messages that a broker move took from the old broker's queue. They
-// are stored as local entries, so that even older releases run them only for their own subscription. They
+// are stored as local entries, so that they run only for their own subscription. They
 // count as scheduled until they queue under their order key or reach a handler.
 //
 // Rescheduling a local entry sets its attempt column. Earlier releases do not set it, so the condition

@@ -22,9 +22,8 @@ var fixBySQLState = map[string]string{
 	"28000": "check the user name, and the server's pg_hba.conf",
 	"28P01": "check the user name and password",
 	"3D000": "create the database, or correct its name",
-	"42501": `grant the privileges in docs/reference/postgres.md, and run "longshore journal migrate" as a role that may create tables`,
+	"42501": `grant the privileges in docs/reference/postgres.md, and run "longshore journal migrate" as a role that may create and alter tables`,
 	"25006": "connect to the primary server",
-	"55000": `if a table lacks a replica identity, run "longshore journal migrate"`,
 	"53100": "free some disk space on the server",
 	"53300": connectionLimitFix,
 	"26000": namedStatementsFix,
@@ -125,6 +124,3 @@ func isTooManyConnections(err error) bool { return hasSQLState(err, "53300") }
 
 // isLockTimeout reports whether a statement has stopped waiting for a lock.
 func isLockTimeout(err error) bool { return hasSQLState(err, "55P03") }
-
-// isDenied reports whether err means that the role lacks a privilege.
-func isDenied(err error) bool { return hasSQLState(err, "42501") }

@@ -77,7 +77,6 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		view, r.lastFailureAt = new(*old), time.Now()
 		view.Err = r.db.wrapError(err)
 		r.dropConnections(ctx, old.Lease)
-		r.db.sourcesSeen.Store(false) // a failover may have undone the migration
 	}
 	if slices.ContainsFunc(view.Relays, func(endpoint string) bool { return !slices.Contains(old.Relays, endpoint) }) {
 		r.outbox.reset() // this replica now relays a new endpoint, so read the outbox from the start
@@ -131,22 +130,15 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		At: sent, Lease: shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
 		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{}, Crashes: map[string]int{},
 	}
-	hasSources, err := d.hasSources(ctx)
-	if err != nil {
-		return nil, err
-	}
 	var now, serverStarted time.Time
-	err = d.transact(ctx, owner, func(b *pgx.Batch) {
+	err := d.transact(ctx, owner, func(b *pgx.Batch) {
 		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen, pg_postmaster_start_time()",
 			owner, encodeMember(r.member)).QueryRow(scanInto(&now, &serverStarted))
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
 		d.readCrashes(b, view.Crashes)
-		d.queueFindWaits(b)
 		r.leaseRelays(b, owner, view)
-		if hasSources {
-			r.sources.refresh(b, d.service)
-		}
+		r.sources.refresh(b, d.service)
 		b.Queue(awaitStandby)
 	})
 	if err == nil {

@@ -29,7 +29,8 @@ type Imported struct {
 
 // Import adds the retries, scheduled messages, dead letters and running replays of a SQLite
 // journal to this service, with new IDs. It does not change the file. If a host has the file
-// open, the error matches journal.ErrInUse.
+// open, the error matches journal.ErrInUse. If the file has an older format, the error matches
+// journal.ErrNeedsMigration.
 //
 // It imports everything or nothing. A second call with the same file adds nothing, even
 // if the messages have been handled or cancelled since. While it runs, the service's replicas
@@ -43,9 +44,6 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 		return Imported{}, err
 	}
 	defer from.close()
-	if err := j.db.findWaits(ctx); err != nil {
-		return Imported{}, j.db.wrapError(err)
-	}
 	im := &importer{d: j.db, from: from}
 	if err := j.db.writeLock.with(ctx, func() error {
 		return j.db.pool.runTx(ctx, func(tx pgx.Tx) error {
@@ -74,7 +72,7 @@ func (im *importer) run(ctx context.Context) (err error) {
 	}
 	// Import named messages before taking the service's lock, because inserting one may wait for a row lock.
 	if err := importAll(ctx, im, im.from.named, &im.Named, im.insertNamed); err != nil {
-		return explainMissingSchedule(err)
+		return err
 	}
 	im.Named -= im.Superseded
 	if err := im.send(ctx, d.lockMessages); err != nil {

@@ -79,7 +79,7 @@ func (t *inboxTx) CancelScheduled(ctx context.Context, name string) (found bool,
 	err = t.sql.exclusively(func() error {
 		return t.handler.QueryRow(ctx, cancelScheduled, t.db.service, []byte(name)).Scan(&found)
 	})
-	return found, t.db.wrapError(explainMissingSchedule(err))
+	return found, t.db.wrapError(err)
 }
 
 func (t *inboxTx) Failed() bool {
@@ -91,7 +91,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []stored.Outgoing) error 
 		return err
 	}
 	if err := t.db.inbox.check(t.conn.Conn(), t.commit(ctx, messages)); err != nil {
-		return t.explain("commit", explainMissingSchedule(err))
+		return t.explain("commit", err)
 	}
 	t.release()
 	for i := range messages {

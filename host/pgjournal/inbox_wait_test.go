@@ -128,7 +128,7 @@ func TestInboxMakesRoomForAQueryOutsideATransaction(t *testing.T) {
 	execute(t, admin, fmt.Sprintf("ALTER ROLE %s CONNECTION LIMIT %d", role, connections))
 	d.pool.Reset()
 
-	_, err := d.hasSchedule(t.Context())
+	_, err := schemaVersion(t.Context(), d.pool)
 	succeed(t, err)
 }
 

@@ -36,7 +36,7 @@ type Option func(*options)
 
 type options struct{ noMigration, keyLanes bool }
 
-// WithoutMigration makes [Open] fail if the schema is missing or too old to use, instead of
+// WithoutMigration makes [Open] fail if the schema is missing or out of date, instead of
 // updating it. Use it when the service's role may not create tables, and run [Migrate] or
 // "longshore journal migrate" before each deploy.
 func WithoutMigration() Option { return func(o *options) { o.noMigration = true } }
@@ -49,7 +49,7 @@ var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`)
 
 // Open checks the database, brings its schema up to date, and returns the journal of a service.
 // All replicas of a service use the same name, of up to 100 letters, digits, dots, hyphens and
-// underscores.
+// underscores. If it cannot update the schema, it fails as [Migrate] does.
 //
 // The journal copies the configuration of pool, including its hooks, and opens connections of its
 // own so that it can replace them after a failover. It opens one for each running inbox handler,

@@ -63,7 +63,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 
 // rescheduleLocal returns a fenced UPDATE that reschedules the entries, their IDs, and a row of parameters for each.
 func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string, ids []string, rows [][]any) {
-	withAwaits := d.hasWaits.Load() && slices.ContainsFunc(entries, func(e localretry.Entry) bool { return !e.Awaits.IsZero() })
+	withAwaits := slices.ContainsFunc(entries, func(e localretry.Entry) bool { return !e.Awaits.IsZero() })
 	ids, rows = latestByID(entries, func(e *localretry.Entry) (string, []any) {
 		row := []any{d.toDBNanos(e.Due), stored.AppendLocal(nil, e)}
 		if withAwaits {
@@ -75,7 +75,7 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string
 	if withAwaits {
 		statement += `, awaits = u.awaits, awaits_endpoint = u.endpoint, awaits_name = u.name, awaits_updates = coalesce(awaits_updates, 0) + 1
 			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bytea[], $10::bytea[]) u (entry, due, body, awaits, endpoint, name)`
-	} else { // the clear_awaits trigger, if the schema has it, clears the awaits columns
+	} else { // the clear_awaits trigger clears the awaits columns
 		statement += " FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body)"
 	}
 	return statement + " WHERE id = entry AND local AND " + fenceCondition, ids, rows
@@ -147,7 +147,7 @@ func (d *database) failAfter(b *pgx.Batch, deadline time.Time) {
 
 // insertLocal adds statements to the batch that insert local retries, in order.
 func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
-	withAwaits := d.hasWaits.Load() && slices.ContainsFunc(entries, func(e entryRow) bool { return !e.awaits.IsZero() })
+	withAwaits := slices.ContainsFunc(entries, func(e entryRow) bool { return !e.awaits.IsZero() })
 	queues, rows := d.newQueueSet(), make([][]any, len(entries))
 	for i := range entries {
 		e := &entries[i]
@@ -203,14 +203,8 @@ func (d *database) claimAdded(b *pgx.Batch, f *fence, entries []localretry.Entry
 // destination other than c.Awaits. If this replica lost a claim in a takeover, it does not
 // claim that entry again until the host has written a result for the lost claim.
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries []localretry.Entry, err error) {
-	d, query := j.db, claimLocalQuery
-	if !d.hasWaits.Load() {
-		if !c.Awaits.IsZero() {
-			return nil, nil
-		}
-		query = claimQuery // the older query takes a lease instead of awaits as $4; both are NULL here
-	}
-	rows, err := j.claimEntries(ctx, mayBeLost, query, func(owner int64) []any {
+	d := j.db
+	rows, err := j.claimEntries(ctx, mayBeLost, claimLocalQuery, func(owner int64) []any {
 		return []any{
 			d.localQueueID(c.Endpoint, c.Subscription), owner, d.toDBNanos(c.Now), awaitsID(c.Awaits),
 			max(c.Messages, 0), c.Followers, c.Bytes, j.claims.awaitingResult(owner),
@@ -224,7 +218,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 
 // LocalStats implements [localretry.Store]. The result is sorted by endpoint and
 // subscription. It omits subscriptions that another live replica serves and this one
-// does not. Waits needs schema version 8.
+// does not.
 func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
@@ -237,20 +231,6 @@ func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 
 // usedLocalQueues is a SQL FROM clause for the queues that LocalStats describes, with alias q. $1 is the service.
 const usedLocalQueues = "longshore.queues q WHERE service = $1 AND local AND entries + lines > 0"
-
-func (d *database) localStats(ctx context.Context) (all []localretry.Stats, err error) {
-	if d.hasWaits.Load() {
-		return d.localStatsWithWaits(ctx)
-	}
-	var s localretry.Stats
-	err = d.eachRow(ctx, "SELECT endpoint, subscription, entries, held, lines, "+earliestDue+" FROM "+usedLocalQueues+" ORDER BY endpoint, subscription",
-		[]any{d.service}, d.statsDest(&s), func() { all = append(all, s) })
-	return all, err
-}
-
-func (d *database) statsDest(s *localretry.Stats) []any {
-	return []any{scanText(&s.Endpoint), scanText(&s.Subscription), &s.Waiting, &s.Held, &s.HeldKeys, d.scanTime(&s.NextDue)}
-}
 
 // HeldKeys implements [localretry.Store].
 func (j *Journal) HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error {

@@ -9,7 +9,6 @@ import (
 	"math"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -17,8 +16,6 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
-
-const versionWithoutWaits = 7
 
 var uplink = core.Destination{Endpoint: "uplink", Name: "readings"}
 
@@ -78,64 +75,6 @@ func TestDamagedEntryLeavesItsGroup(t *testing.T) {
 	wantUplinkWait(t, j, 1, false)
 }
 
-// An older release is simulated by a replica that has not noticed the migration. Both send the same statements.
-func TestBackoffOfAnOlderReplicaEndsAWait(t *testing.T) {
-	j, older := twoReplicas(t)
-	ctx, later := t.Context(), epoch.Add(time.Hour)
-	beat(t, older)
-	older.replica.heartbeatLock <- struct{}{}
-	defer func() { <-older.replica.heartbeatLock }()
-	older.db.hasWaits.Store(false)
-
-	succeed(t, j.WriteLocal(ctx, awaitingUplink("", "", "")))
-	equal(t, must(older.LocalStats(ctx))[0].NextDue, epoch)
-	equal(t, claimAll(older), []string{"1", "2", "3"})
-	succeed(t, older.WriteLocal(ctx, localretry.Batch{
-		Reschedule: []localretry.Entry{{ID: "1", Due: later}}, Remove: []string{"2"}, Release: []string{"3"},
-	}))
-	wantUplinkWait(t, j, 1, true)
-	equal(t, must(j.LocalStats(ctx))[0].NextDue, later)
-	claimUplink(j)
-	equal(t, states(j), []string{"1 waiting", "3 running"})
-}
-
-func TestAwaitsIsIgnoredUntilTheSchemaIsMigrated(t *testing.T) {
-	t.Parallel()
-	for _, version := range []int{minSchema, versionWithoutWaits} {
-		ctx, pool := t.Context(), newPool(t)
-		installSchema(t, pool, version)
-		j := open(t, pool, "shop", WithoutMigration())
-		tool := open(t, pool, "shop", WithoutMigration()).Admin()
-		again := localretry.Batch{Reschedule: []localretry.Entry{{ID: "1", Due: epoch, Awaits: uplink}}}
-		succeed(t, j.WriteLocal(ctx, awaitingUplink("k")), j.WriteLocal(ctx, again))
-		equal(t, must(j.LocalStats(ctx)), []localretry.Stats{{Endpoint: "bus", Subscription: "orders", Waiting: 1, HeldKeys: 1, NextDue: epoch}})
-		equal(t, must(tool.Get(ctx, "1")).Awaits, core.Destination{})
-		equal(t, must(tool.HeldKeys(ctx, anyEntry, 1))[0].Awaits, core.Destination{})
-		equal(t, claimUplink(j), nil)
-		equal(t, claimAll(j), []string{"1"})
-
-		_, _, err := Migrate(ctx, pool)
-		succeed(t, err)
-		beat(t, j)
-		succeed(t, j.WriteLocal(ctx, again))
-		wantUplinkWait(t, j, 1, true)
-		equal(t, must(tool.LocalStats(ctx)), must(j.LocalStats(ctx)))
-		equal(t, must(tool.Get(ctx, "1")).Awaits, uplink)
-	}
-}
-
-func TestReplicaStartsWithoutWaitsDuringABackup(t *testing.T) {
-	t.Parallel()
-	ctx, pool := t.Context(), newPool(t)
-	installSchema(t, pool, versionWithoutWaits)
-	backup := must(pool.Begin(ctx))
-	defer backup.Rollback(ctx)
-	must(backup.Exec(ctx, "SELECT FROM longshore.entries"))
-	j := open(t, pool, "shop")
-	succeed(t, j.WriteLocal(ctx, awaitingUplink("")))
-	equal(t, claimAll(j), []string{"1"})
-}
-
 func TestImportKeepsWhatEntriesAwait(t *testing.T) {
 	j, _ := twoReplicas(t)
 	ctx, path := t.Context(), filepath.Join(t.TempDir(), "retries.db")
@@ -173,7 +112,7 @@ func TestStatsAndClaimsDoNotScanAGroup(t *testing.T) {
 	queue, owner := j.db.localQueueID("bus", "orders"), must(j.replica.ownerID(ctx))
 
 	for _, statistics := range []string{"outdated", "current"} {
-		if n := entriesRead(t, j, statsWithWaits, "shop"); n == 0 || n > maxRead {
+		if n := entriesRead(t, j, localStatsQuery, "shop"); n == 0 || n > maxRead {
 			t.Errorf("with %s statistics, LocalStats read %d rows", statistics, n)
 		}
 		for _, to := range []core.Destination{{}, uplink, other} {

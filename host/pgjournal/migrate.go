@@ -7,15 +7,15 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 // ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or too old.
-// A feature that needs a later version, such as a shared rate limit, also returns it.
 var ErrNeedsMigration = errors.New("the schema needs a migration")
 
 const emptyMigrations = "the table longshore.migrations is empty, as after pg_dump --schema-only: " +
@@ -23,6 +23,13 @@ const emptyMigrations = "the table longshore.migrations is empty, as after pg_du
 
 // minServerVersion is PostgreSQL 14, in the form of server_version_num.
 const minServerVersion = 140000
+
+// migrationWait is how long a migration tries to get its locks.
+const migrationWait = time.Minute
+
+// beginMigration bounds each wait for a lock, because running replicas queue behind it. The idle timeout
+// frees the locks if this process stalls.
+const beginMigration = "SET LOCAL lock_timeout = '2s'; SET LOCAL idle_in_transaction_session_timeout = '10s'"
 
 var (
 	//go:embed schema/1_replicas.sql
@@ -49,7 +56,7 @@ var (
 	waitsSchema string
 )
 
-// migration is one step of the schema. Released steps never change: append a new one.
+// migration is one step of the schema. A released step must always give the same schema: append a new one.
 type migration struct {
 	script string
 	// oldestCompatible is the lowest schema version that a program can be built for and
@@ -65,13 +72,10 @@ var migrations = []migration{
 	{waitsSchema, 1},
 }
 
-// minSchema is the oldest schema that this program works with. It can do without the later steps,
-// unless a message is scheduled by name or a rate limit is shared.
-const minSchema = 2
-
 // Migrate creates or updates the schema "longshore", which all services in the database share,
 // and returns its versions before and after. It is safe to run at any time, also from several
-// processes at once.
+// processes at once. If another transaction holds a lock that it needs, it tries for a minute, and
+// then fails without changing anything.
 func Migrate(ctx context.Context, pool *pgxpool.Pool) (from, to int, err error) {
 	db, err := connect(ctx, pool, "")
 	if err != nil {
@@ -94,20 +98,13 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 	case err != nil || version >= len(migrations):
 	case migrate:
 		_, err = d.migrate(ctx)
-		// The migration can fail if another role owns the tables or has locked them. Go on: Check reports the missing steps.
-		if version >= minSchema && (isDenied(err) || isLockTimeout(err)) {
-			err = nil
-		}
-	case version < minSchema:
-		err = fmt.Errorf(`%w: it has version %d, and this program needs %d: run "longshore journal migrate"`, ErrNeedsMigration, version, minSchema)
+	default:
+		err = fmt.Errorf(`%w: it has version %d, and this program needs %d: run "longshore journal migrate"`, ErrNeedsMigration, version, len(migrations))
 	}
 	if err != nil {
 		return err
 	}
-	if err := d.checkPrivileges(ctx); err != nil {
-		return err
-	}
-	return d.findWaits(ctx)
+	return d.checkPrivileges(ctx)
 }
 
 func (d *database) checkServer(ctx context.Context) error {
@@ -175,11 +172,39 @@ func schemaVersion(ctx context.Context, q rowQuerier) (version int, err error) {
 	return version, err
 }
 
-// migrate applies the missing steps in one transaction, and returns the version that it found.
+// migrate applies the missing steps, and returns the version that it found.
 func (d *database) migrate(ctx context.Context) (from int, err error) {
+	err = retryWhileLocked(ctx, func() error {
+		from, err = d.tryMigration(ctx)
+		return err
+	})
+	return from, err
+}
+
+// retryWhileLocked repeats a migration that another transaction blocks, for up to migrationWait. The pauses
+// let the running replicas work.
+func retryWhileLocked(ctx context.Context, migrate func() error) error {
+	deadline := time.Now().Add(migrationWait)
+	pauses := backoff.Sequence{First: time.Second, Limit: 10 * time.Second}
+	for {
+		err := migrate()
+		if !isLockTimeout(err) && !isConflict(err) {
+			return err
+		}
+		left := time.Until(deadline)
+		if left <= 0 {
+			return fmt.Errorf("gave up after a minute of waiting for a lock: %w: look in pg_stat_activity for the transaction that holds it", err)
+		}
+		if !backoff.Sleep(ctx, min(pauses.Next(), left)) {
+			return fmt.Errorf("%w while waiting for a lock: %w", ctx.Err(), err)
+		}
+	}
+}
+
+// tryMigration applies the missing steps in one transaction, and returns the version that it found.
+func (d *database) tryMigration(ctx context.Context) (from int, err error) {
 	err = d.pool.runTx(ctx, func(tx pgx.Tx) error {
-		// The timeout frees the lock if this process stalls.
-		if _, err := tx.Exec(ctx, fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = '10s'; SELECT pg_advisory_xact_lock(%d, 0)", lockMigration)); err != nil {
+		if _, err := tx.Exec(ctx, fmt.Sprintf("%s; SELECT pg_advisory_xact_lock(%d, 0)", beginMigration, lockMigration)); err != nil {
 			return err
 		}
 		if from, err = schemaVersion(ctx, tx); err != nil {
@@ -193,15 +218,4 @@ func (d *database) migrate(ctx context.Context) (from int, err error) {
 		return nil
 	})
 	return from, err
-}
-
-// hasTable reports whether the schema has a table, which a migration can add at any time. It caches a
-// positive result in the given flag.
-func (d *database) hasTable(ctx context.Context, name string, seen *atomic.Bool) (exists bool, err error) {
-	if seen.Load() {
-		return true, nil
-	}
-	err = d.pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = $1)", name).Scan(&exists)
-	seen.Store(exists)
-	return exists, err
 }

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/core"
@@ -93,28 +95,19 @@ func TestEveryTableHasAPrimaryKey(t *testing.T) {
 	}
 }
 
-func TestMigrationKeepsHeldKeysAndLetsAPublishedJournalDeleteLetters(t *testing.T) {
+func TestPublishedJournalMigratesAndDeletesLettersThatHoldKeys(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), newPool(t)
 	installSchema(t, pool, 2)
 	execute(t, pool, "CREATE PUBLICATION p FOR ALL TABLES")
-	j := open(t, pool, "shop", WithoutMigration())
+	j := open(t, pool, "shop")
 	admin := j.Admin()
 	holding := func(letter, key string) localretry.DeadLetter {
 		return localretry.DeadLetter{HoldKey: key, Letter: dlq.Letter{Key: letter, Endpoint: "bus", Subscription: "orders", Time: time.Now()}}
 	}
 	// One letter holds two keys, two letters hold one key, and one write is repeated.
 	batch := localretry.Batch{DeadLetters: []localretry.DeadLetter{holding("1", "a"), holding("1", "b"), holding("2", "b"), holding("2", "b")}}
-	succeed(t, j.WriteLocal(ctx, batch))
-	if _, err := admin.DeleteDeadLetters(ctx, journal.DeadLetterFilter{}); err == nil || !strings.Contains(err.Error(), "longshore journal migrate") {
-		t.Errorf("got %v before the migration, want an error that asks for it", err)
-	}
-	if _, warnings, err := j.Check(ctx); err != nil || !strings.Contains(strings.Join(warnings, " "), "longshore journal migrate") {
-		t.Errorf("got the warnings %q, %v, want one that asks for the migration", warnings, err)
-	}
-
-	_, _, err := Migrate(ctx, pool)
-	succeed(t, err, j.WriteLocal(ctx, batch))
+	succeed(t, j.WriteLocal(ctx, batch), j.WriteLocal(ctx, batch))
 	held := make(map[string]int)
 	count := func(key string, n int) { held[key] = n }
 	succeed(t, j.HeldKeys(ctx, "bus", "orders", count))
@@ -129,40 +122,72 @@ func TestMigrationKeepsHeldKeysAndLetsAPublishedJournalDeleteLetters(t *testing.
 	}
 }
 
-func TestMigrationThatWaitsForAReaderDoesNotBlockReplicas(t *testing.T) {
+func TestBlockedMigrationLetsReplicasWriteAndTriesAgain(t *testing.T) {
 	t.Parallel()
-	ctx, pool := t.Context(), poolOfSize(t, 4)
-	installSchema(t, pool, 2)
-	j := open(t, pool, "shop", WithoutMigration())
-	backup, err := pool.Begin(ctx)
-	succeed(t, err)
-	defer backup.Rollback(ctx)
-	_, err = backup.Exec(ctx, "SELECT FROM longshore.holds")
-	succeed(t, err)
-	migrated := make(chan error, 1)
-	go func() {
-		_, _, err := Migrate(ctx, pool)
-		migrated <- err
-	}()
-	waittest.Until(t, "the migration waits", func() (waits bool) {
-		pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'longshore.holds'::regclass AND NOT granted)").Scan(&waits)
-		return waits
-	})
-	write, cancel := context.WithTimeout(ctx, waittest.Timeout)
-	defer cancel()
-	succeed(t, j.WriteLocal(write, localretry.Batch{DeadLetters: []localretry.DeadLetter{{HoldKey: "a", Letter: dlq.Letter{Time: time.Now()}}}}))
-	succeed(t, backup.Rollback(ctx), waittest.Receive(t, migrated))
+	// Each of these versions is followed by a step that locks the table.
+	for version, table := range map[int]string{1: "letters", 2: "holds", 3: "queues", 7: "entries"} {
+		t.Run(table, func(t *testing.T) {
+			t.Parallel()
+			ctx, pool := t.Context(), poolOfSize(t, 4)
+			installSchema(t, pool, version)
+			backup := must(pool.Begin(ctx))
+			defer backup.Rollback(ctx)
+			must(backup.Exec(ctx, "SELECT FROM longshore."+table))
+			opened := make(chan error, 1)
+			go func() {
+				j, err := Open(ctx, pool, "shop")
+				if err == nil {
+					err = j.Close(ctx)
+				}
+				opened <- err
+			}()
+			attempts := make(map[string]bool)
+			waittest.Until(t, "the migration has begun a second transaction", func() bool {
+				const query = `SELECT virtualtransaction FROM pg_locks WHERE locktype = 'advisory' AND classid = $1
+					AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
+				var id string
+				if pool.QueryRow(ctx, query, lockMigration).Scan(&id) == nil {
+					attempts[id] = true
+				}
+				return len(attempts) > 1
+			})
+			execute(t, pool, "DELETE FROM longshore."+table)
+			succeed(t, backup.Rollback(ctx), waittest.Receive(t, opened))
+			equal(t, must(schemaVersion(ctx, pool)), len(migrations))
+		})
+	}
 }
 
-func TestRoleThatCannotMigrateStartsOnASchemaThatStillWorks(t *testing.T) {
+func TestBlockedMigrationBacksOffAndFailsAfterAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		var seconds []float64
+		err := retryWhileLocked(t.Context(), func() error {
+			seconds = append(seconds, time.Since(began).Seconds())
+			return &pgconn.PgError{Code: "55P03"}
+		})
+		equal(t, seconds, []float64{0, 1, 3, 7, 15, 25, 35, 45, 55, 60})
+		if !isLockTimeout(err) || !strings.Contains(err.Error(), "pg_stat_activity") {
+			t.Errorf("got %v, want the lock timeout and its fix", err)
+		}
+	})
+}
+
+func TestServiceThatMayNotMigrateRefusesAnOldSchema(t *testing.T) {
 	t.Parallel()
 	url := server.Database(t)
 	owner := postgres.Pool(t, url)
-	installSchema(t, owner, minSchema)
+	installSchema(t, owner, len(migrations)-1)
 	execute(t, owner, `DROP ROLE IF EXISTS writer; CREATE ROLE writer LOGIN PASSWORD 'x'; GRANT USAGE ON SCHEMA longshore TO writer;
 		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore TO writer`)
 	t.Cleanup(func() { owner.Exec(context.Background(), "DROP OWNED BY writer") })
-	open(t, postgres.Pool(t, strings.Replace(url, "postgres@", "writer:x@", 1)), "shop")
+	writer := postgres.Pool(t, strings.Replace(url, "postgres@", "writer:x@", 1))
+	wantRefusal(t, writer, `run "longshore journal migrate"`)
+	wantRefusal(t, owner, `run "longshore journal migrate"`, WithoutMigration())
+
+	_, _, err := Migrate(t.Context(), owner)
+	succeed(t, err)
+	open(t, writer, "shop")
 }
 
 func TestMigrationGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
@@ -186,7 +211,7 @@ func TestMigrationGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
 	}
 }
 
-func TestCopyWithAHistoryStaysReadableForSchema1(t *testing.T) {
+func TestCopyStoresItsHistoryOutsideItsBody(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
 	plain := host.Copy{To: core.Destination{Endpoint: "a", Name: "orders"}, Message: core.Message{Payload: []byte("x")}}

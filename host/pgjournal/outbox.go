@@ -88,13 +88,13 @@ func (t outboxTx) Schedule(ctx context.Context, m *stored.Outgoing) error {
 	if err := checkEndpointName(m.Copy.To.Endpoint); err != nil {
 		return err
 	}
-	return t.db.wrapError(explainMissingSchedule(t.run(ctx, upsertScheduled, t.db.scheduledRow(m), nil)))
+	return t.db.wrapError(t.run(ctx, upsertScheduled, t.db.scheduledRow(m), nil))
 }
 
 // CancelScheduled implements durable.Tx.
 func (t outboxTx) CancelScheduled(ctx context.Context, name string) (found bool, err error) {
 	err = t.run(ctx, cancelScheduled, []any{t.db.service, []byte(name)}, &found)
-	return found, t.db.wrapError(explainMissingSchedule(err))
+	return found, t.db.wrapError(err)
 }
 
 func checkEndpointName(name string) error {
@@ -111,8 +111,7 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	if !due.IsZero() {
 		nanos = d.toDBNanos(due)
 	}
-	// Store a random dedup token in the otherwise unused Endpoint field, where older releases ignore it. Older
-	// releases must not send the token, because their NATS plugin can mistake a refused message for a duplicate.
+	// The stored format keeps a random dedup token in the otherwise unused Endpoint field.
 	withToken := *c
 	withToken.Endpoint = rand.Text()
 	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, &withToken)}
@@ -126,8 +125,7 @@ func (s sharedStore) WatchOutbox(endpoint string, written func()) {
 // UseKeyLanes implements shared.Outbox.
 func (s sharedStore) UseKeyLanes() { s.j.db.keyLanes.Store(true) }
 
-// laneOf returns a new message's lane: a hash of its key or destination. Relays of all releases publish each
-// lane in order.
+// laneOf returns a new message's lane: a hash of its key or destination. The relay publishes each lane in order.
 func (d *database) laneOf(c *host.Copy) int64 {
 	if key := stored.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
 		return hash(key) % shared.KeyLanes

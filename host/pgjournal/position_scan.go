@@ -25,8 +25,8 @@ const (
 	auditRest     = 500
 )
 
-// readCounters reads the server's start time and the outbox's sequences. It returns no row before schema
-// version 4, without the grants, or if sessions cache sequence values, which takes IDs out of insert order.
+// readCounters reads the server's start time and the outbox's sequences. It returns no row
+// without the grants, or if sessions cache sequence values, which takes IDs out of insert order.
 const readCounters = "SELECT " + pgclient.ServerStartSQL + `,
 	coalesce(pg_sequence_last_value(moves), 0), coalesce(pg_sequence_last_value(ids), 0)
 FROM to_regclass('longshore.outbox_id_seq') ids, to_regclass('longshore.outbox_moves') moves
@@ -93,7 +93,7 @@ func observe(b *pgx.Batch, o *observation, writers bool) {
 }
 
 // transact runs statements that read the outbox. A failure resets the position, because the server
-// may have crashed and lost the latest deletions. Those of earlier releases do not wait for the disk.
+// may have crashed and lost the latest deletions.
 func (s *outboxScanner) transact(ctx context.Context, queue func(b *pgx.Batch)) error {
 	err := s.db.transact(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(preferIndexes)

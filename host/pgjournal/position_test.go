@@ -47,7 +47,7 @@ type interleaving struct {
 	rng     *rand.Rand
 	control *pgx.Conn
 	relay   *Journal
-	old     *Journal // a journal that reads the whole outbox each time, as releases with schema version 3 do
+	old     *Journal // a journal that reads the whole outbox each time
 	mark    *mark    // a snapshot of the relay's read position, used for the relay's next read
 	raise   func()   // applies the query result that raiseLate saved in its previous call
 	counts  map[string]int
@@ -434,27 +434,6 @@ func TestMoreLanesThanThePositionListsAreAllRead(t *testing.T) {
 	if len(listed) >= total || len(lanes) != 1 || slices.Contains(busy, lanes[0][0].Lane) {
 		t.Errorf("listed %d lanes and read %d, want a bounded list and one of the other lanes", len(listed), len(lanes))
 	}
-}
-
-func TestServiceStartsOnSchema3WhileAWriterBlocksTheMigration(t *testing.T) {
-	t.Parallel()
-	ctx, pool := t.Context(), newPool(t)
-	installSchema(t, pool, 3)
-	earlier := open(t, pool, "shop", WithoutMigration())
-	blocker, err := pool.Begin(ctx)
-	succeed(t, err, host.PublishTx(ctx, earlier.Tx(blocker), core.Destination{Endpoint: "bus", Name: "events"}, []byte("late")))
-	defer blocker.Rollback(ctx)
-	n := newNode(t, pool)
-	commit(t, n.journal, "events:1")
-	n.start(nil).awaitPublished("events", "1")
-
-	succeed(t, blocker.Commit(ctx))
-	from, _, err := Migrate(ctx, pool)
-	if err != nil || from != 3 {
-		t.Fatalf("migrated from version %d, %v, want 3", from, err)
-	}
-	waittest.Until(t, "the running relay has a position", func() bool { return n.journal.replica.outbox.mark(everyLane).id > 0 })
-	n.awaitPublished("events", "1", "late")
 }
 
 func TestRoleThatCannotReadTheSequencesRelaysAndIsWarned(t *testing.T) {

@@ -4,7 +4,6 @@ package pgjournal
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -32,8 +31,5 @@ func (s sharedStore) TakeTokens(ctx context.Context, bucket shared.Bucket, n int
 			queueEach(b, takeTokensSQL, args, []any{&balance}, func() { taken = true })
 		})
 	})
-	if hasSQLState(err, "42P01") { // undefined table
-		err = fmt.Errorf(`%w: a shared rate limit needs version 6: run "longshore journal migrate"`, ErrNeedsMigration)
-	}
 	return balance, taken, d.wrapError(err)
 }

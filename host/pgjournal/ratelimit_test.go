@@ -6,7 +6,6 @@ package pgjournal
 
 import (
 	"context"
-	"errors"
 	"math"
 	"strings"
 	"sync"
@@ -74,15 +73,4 @@ func TestHealthNamesALockedRateLimit(t *testing.T) {
 	seen.await(t)
 	succeed(t, tx.Rollback(ctx))
 	seen.await(t, "x#1")
-}
-
-func TestSharedRateLimitOnAnOldSchemaAsksForTheMigration(t *testing.T) {
-	t.Parallel()
-	pool := newPool(t)
-	installSchema(t, pool, 4)
-	n := newNodeOn(t, open(t, pool, "shop", WithoutMigration()))
-	host.Handle(n.bus.Subscription("orders"), book, host.SharedRateLimit("mail", 10, 1))
-	if err := n.Run(t.Context()); !errors.Is(err, ErrNeedsMigration) {
-		t.Errorf("got %v, want an error that asks for the migration", err)
-	}
 }

@@ -4,8 +4,6 @@ package pgjournal
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -55,17 +53,6 @@ func (d *database) scheduledRow(m *stored.Outgoing) []any {
 	return []any{d.service, []byte(m.Name), []byte(m.Copy.To.Endpoint), d.toDBNanos(m.Due), int64(m.Copy.Message.Size()), body}
 }
 
-// explainMissingSchedule adds advice to the error of a statement that needs a newer schema. It marks
-// the error as an outage, so that an inbox message does not use up an attempt.
-func explainMissingSchedule(err error) error {
-	const undefinedTable, undefinedFunction = "42P01", "42883"
-	// The error has no field for the missing object, but the name appears in every translation.
-	if hasSQLState(err, undefinedTable, undefinedFunction) && strings.Contains(err.Error(), "scheduled") {
-		return unavailableError{fmt.Errorf(`%w: %w to schedule messages by name: run "longshore journal migrate"`, err, ErrNeedsMigration)}
-	}
-	return err
-}
-
 func (s scheduleStore) Write(ctx context.Context, changes []schedule.Change) ([]bool, error) {
 	d, found := s.j.db, make([]bool, len(changes))
 	err := d.scheduleLock.with(ctx, func() error {
@@ -83,7 +70,7 @@ func (s scheduleStore) Write(ctx context.Context, changes []schedule.Change) ([]
 	if isLockTimeout(err) || isConflict(err) {
 		return nil, schedule.ErrLocked
 	}
-	return found, d.wrapError(explainMissingSchedule(err))
+	return found, d.wrapError(err)
 }
 
 func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[string]time.Time, error) {
@@ -99,21 +86,13 @@ func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[str
 	}
 	next := make(map[string]time.Time)
 	err := d.scheduleLock.with(ctx, func() error {
-		return d.eachScheduled(ctx, query, []any{d.service, names}, []any{scanText(&endpoint), d.scanTime(&due)}, func() {
+		return d.eachRow(ctx, query, []any{d.service, names}, []any{scanText(&endpoint), d.scanTime(&due)}, func() {
 			if !due.IsZero() {
 				next[endpoint] = due
 			}
 		})
 	})
 	return next, d.wrapError(err)
-}
-
-// eachScheduled is like eachRow, for a query on the scheduled table. It does nothing if that table is missing.
-func (d *database) eachScheduled(ctx context.Context, query string, args, dest []any, next func()) error {
-	if exists, err := d.hasSchedule(ctx); !exists {
-		return err
-	}
-	return d.eachRow(ctx, query, args, dest, next)
 }
 
 // Claim commits durably. If a crash undid the claim, an already published message could still be cancelled.
@@ -135,9 +114,6 @@ func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 	)
 	counts := make(map[string]int)
 	err := d.searchLock.with(ctx, func() error {
-		if exists, err := d.hasSchedule(ctx); !exists {
-			return err
-		}
 		return d.transact(ctx, 0, func(b *pgx.Batch) {
 			b.Queue(gentleScans)
 			queueEach(b, "SELECT endpoint, count(*) FROM longshore.scheduled WHERE service = $1 GROUP BY 1", []any{d.service},
@@ -145,9 +121,4 @@ func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 		})
 	})
 	return counts, d.wrapError(err)
-}
-
-// hasSchedule reports whether the schema has the table for messages that are scheduled by name.
-func (d *database) hasSchedule(ctx context.Context) (bool, error) {
-	return d.hasTable(ctx, "scheduled", &d.scheduleSeen)
 }

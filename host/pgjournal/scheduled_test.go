@@ -17,7 +17,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -119,36 +118,6 @@ func TestInboxHandlerCancelsAndSchedulesInItsTransaction(t *testing.T) {
 	seen.await(t, "true <nil>", "true <nil>")
 	n.awaitPublished("later", "x")
 	equal(t, namedCount(t, n.journal), 0)
-}
-
-func TestScheduleNamesAskForTheMigrationAndWorkAsSoonAsItHasRun(t *testing.T) {
-	t.Parallel()
-	ctx, pool := t.Context(), newPool(t)
-	installSchema(t, pool, 3)
-	n := newNodeOn(t, open(t, pool, "shop", WithoutMigration()))
-	later := host.To[[]byte](n.Host, n.bus.To("later"))
-	n.start(func(_ context.Context, m *rawMessage) (err error) {
-		if string(m.Value) == "cancels" {
-			_, err = host.CancelScheduledWith(m, "b")
-			return err
-		}
-		return later.PublishWith(m, m.Value, host.WithScheduleName("c"), host.WithDelay(time.Hour))
-	}, host.Inbox(), host.Publishes(later), host.MaxAttempts(1), host.StoreDeadLetters())
-	n.broker.Deliver("orders", identified("1", "cancels"), identified("2", "schedules"))
-	n.until("both messages wait", func(h host.Health) bool { return h.Endpoints[0].Subscriptions[0].Snoozed == 2 })
-	must(later.Publish(ctx, []byte("unnamed"), host.WithDelay(time.Hour)))
-	for _, err := range []error{commitSchedule(t, pool, n.journal, "a", 0), errorOf(n.CancelScheduled(ctx, "a"))} {
-		if !errors.Is(err, ErrNeedsMigration) {
-			t.Errorf("got %v, want an error that asks for the migration", err)
-		}
-	}
-
-	_, _, err := Migrate(ctx, pool)
-	succeed(t, err, commitSchedule(t, pool, n.journal, "a", 0))
-	n.awaitPublished("later", "a")
-	n.broker.WaitVerdicts(t, "orders", 2)
-	equal(t, len(must(n.journal.Admin().DeadLetters(ctx, anyLetter, journal.Page{Limit: 1}))), 0)
-	n.until("the earlier message counts as scheduled too", func(h host.Health) bool { return h.Scheduled == 2 && h.Waiting == 0 })
 }
 
 func TestSendAtIsNotEarlyOnceASlowClockIsCorrected(t *testing.T) {

@@ -3,7 +3,6 @@
 package pgjournal
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"slices"
@@ -27,15 +26,8 @@ func (a admin) Sources() sources.Store { return sourceStore{a.d} }
 
 type sourceStore struct{ d *database }
 
-func (d *database) hasSources(ctx context.Context) (bool, error) {
-	return d.hasTable(ctx, "sources", &d.sourcesSeen)
-}
-
 func (s sourceStore) Read(ctx context.Context) (record []byte, facts sources.Facts, err error) {
 	d := s.d
-	if exists, err := d.hasSources(ctx); !exists {
-		return nil, facts, cmp.Or(d.wrapError(err), sources.ErrOldSchema)
-	}
 	var (
 		replicas []shared.Replica
 		endpoint string

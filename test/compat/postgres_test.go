@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -33,6 +34,17 @@ func TestPostgreSQLJournalsListAndRunTheirStoredWork(t *testing.T) {
 		t.Parallel()
 		checkNamedPostgres(t, server, filepath.Dir(path))
 	})
+}
+
+func TestDoctorSaysWhoCanMigrateAnOldPostgreSQLJournal(t *testing.T) {
+	t.Parallel()
+	url := restore(t, postgres.New(t, "fsync=off"), "testdata/releases/2fb84b73/postgres.sql")
+	otherRole := addRole(t, url, "GRANT ALL ON SCHEMA longshore TO %[1]s; GRANT ALL ON ALL TABLES IN SCHEMA longshore TO %[1]s")
+	service := func(url string) string {
+		return filetest.Temp(t, "service.yaml", fmt.Appendf(nil, journaledService, fmt.Sprintf("postgres: %q, service: shop", url)))
+	}
+	wantExit(t, 0, "updated at startup", "doctor", service(url))
+	wantExit(t, 3, `run "longshore journal migrate" as that role`, "doctor", service(otherRole))
 }
 
 func TestPostgreSQLGatewaysForwardTheirBacklog(t *testing.T) {
@@ -56,14 +68,12 @@ func checkNamedPostgres(t *testing.T, server *postgres.Server, release string) {
 
 func checkPostgres(t *testing.T, server *postgres.Server, release string) {
 	url := restore(t, server, filepath.Join(release, "postgres.sql"))
-	listing := filepath.Join(release, "postgres.json")
-	wantListing(t, url, listing)
 	// Privileges granted before the migration must still be enough after it.
 	writerURL := addWriter(t, url)
 	_, _, err := pgjournal.Migrate(t.Context(), postgres.Pool(t, url))
 	check(t, err)
 	j := openPostgres(t, postgres.Pool(t, writerURL))
-	wantListing(t, url, listing)
+	wantListing(t, url, filepath.Join(release, "postgres.json"))
 
 	s := newShop(t, j, j.Admin())
 	payments := s.handlePayments()

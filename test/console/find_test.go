@@ -290,8 +290,8 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	s.longshore(11, "find URL alice", "Found 0", "is damaged")
 	s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 0", "could not search")
 
-	// An earlier release stored no source record, so no consumer group is known to belong to the service.
-	s.sql("DROP TABLE longshore.sources")
+	// Without a source record, no consumer group is known to belong to the service.
+	s.sql("DELETE FROM longshore.sources")
 	s.longshore(0, "retries cancel URL --service shop --all --yes", "Cancelled 0", "no record of them")
 	s.longshore(11, "erase URL --service shop --key alice --yes --queued", "Deleted 0", "orders:shipping", "no record of them")
 }

@@ -1,16 +1,19 @@
 -- SPDX-License-Identifier: Apache-2.0
 
 -- Running replicas lock these tables in any order, so waiting for any but the first could deadlock.
-DO $$ BEGIN
-	LOOP
+DO $$ DECLARE
+	deadline timestamptz := clock_timestamp() + interval '4 seconds';
+BEGIN
+	WHILE clock_timestamp() < deadline LOOP
 		BEGIN
 			LOCK longshore.entries;
 			LOCK longshore.letters, longshore.replays NOWAIT;
-			EXIT;
+			RETURN;
 		EXCEPTION WHEN lock_not_available THEN
 			PERFORM pg_sleep(0.01);
 		END;
 	END LOOP;
+	RAISE lock_not_available USING MESSAGE = 'an open transaction has used the journal, or a backup is running: let it end, and migrate again';
 END $$;
 
 ALTER TABLE longshore.entries ADD history bytea; -- the failed attempts of a copy

@@ -3,17 +3,19 @@
 -- Running replicas would queue behind a wait for this lock, so wait only briefly at a time.
 DO $$ DECLARE
 	previous text := current_setting('lock_timeout');
+	timeout text;
 BEGIN
-	PERFORM set_config('lock_timeout', '100ms', true);
-	LOOP
+	FOREACH timeout IN ARRAY ARRAY['100ms', '100ms', '400ms', '2s'] LOOP
+		PERFORM set_config('lock_timeout', timeout, true);
 		BEGIN
 			LOCK longshore.holds;
-			EXIT;
+			PERFORM set_config('lock_timeout', previous, true);
+			RETURN;
 		EXCEPTION WHEN lock_not_available THEN
 			PERFORM pg_sleep(0.4);
 		END;
 	END LOOP;
-	PERFORM set_config('lock_timeout', previous, true);
+	RAISE lock_not_available USING MESSAGE = 'an open transaction has used longshore.holds, or a backup is running: let it end, and migrate again';
 END $$;
 
 -- PostgreSQL refuses to update or delete rows of a published table that has no primary key. The

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 
 -- Applications and replicas would queue behind a wait for these locks, so wait only briefly at a time,
--- and longer only if the writers overlap. If that fails, the previous schema stays in use.
+-- and longer only if the writers overlap.
 DO $$ DECLARE
 	previous text := current_setting('lock_timeout');
 	timeout text;

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 
 -- Replicas would queue behind a wait for this lock, so wait only briefly at a time. The last wait is
--- long enough to interrupt autovacuum. If that fails, the previous schema stays in use.
+-- long enough to interrupt autovacuum.
 DO $$ DECLARE
 	previous text := current_setting('lock_timeout');
 	timeout text;
@@ -19,21 +19,21 @@ BEGIN
 	RAISE lock_not_available USING MESSAGE = 'an open transaction has used longshore.entries, or a backup is running: let it end, and migrate again';
 END $$;
 
--- A local retry can await a destination. Older programs ignore that, and claim it when it is due.
+-- A local retry can await a destination.
 ALTER TABLE longshore.entries
 	ADD awaits          bigint, -- a hash of the two names; all three are NULL for an ordinary entry
 	ADD awaits_endpoint bytea,
 	ADD awaits_name     bytea,
 	ADD awaits_updates  bigint; -- see clear_awaits
 
--- Copies and older programs still use entries_due. "due + 0" keeps the planner from choosing it instead.
+-- Copies use entries_due. "due + 0" keeps the planner from choosing it instead.
 CREATE INDEX entries_ordinary ON longshore.entries (queue, (due + 0), (id + 0))
 WHERE local AND awaits IS NULL AND owner IS NULL AND NOT held AND NOT damaged;
 CREATE INDEX entries_awaiting ON longshore.entries (queue, awaits, (id + 0))
 WHERE awaits IS NOT NULL AND owner IS NULL AND NOT held AND NOT damaged;
 
 -- An entry becomes ordinary when it is parked, or when a statement assigns its due time or body without
--- incrementing awaits_updates. That covers "retries run-now", an erasure and an older replica's backoff.
+-- incrementing awaits_updates. That covers "retries run-now", an erasure and an ordinary backoff.
 CREATE FUNCTION longshore.clear_awaits() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	new.awaits := NULL;
 	new.awaits_endpoint := NULL;

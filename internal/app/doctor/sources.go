@@ -4,7 +4,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/longshore-go/longshore/internal/journal/queue"
@@ -17,10 +16,6 @@ import (
 func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers []queue.Broker) {
 	const name = "sources"
 	s, err := sources.Read(ctx, store)
-	if errors.Is(err, sources.ErrOldSchema) {
-		r.Skip(name, err.Error())
-		return
-	}
 	if err != nil {
 		r.Warn(name, err.Error())
 		return

@@ -18,8 +18,9 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
-// openTimeout limits the wait for a server that accepts connections but does not answer.
-const openTimeout = time.Minute
+// openTimeout limits the wait for a server that accepts connections but does not answer. It is longer than
+// the minute for which a migration waits for its locks.
+const openTimeout = 2 * time.Minute
 
 // poolCloseTimeout limits the wait for a connection that is never released, or whose server is frozen.
 const poolCloseTimeout = 500 * time.Millisecond
@@ -106,19 +107,24 @@ type Schema interface {
 // KnownSchema returns the journal schema that this program was built with.
 func KnownSchema() Schema { return (*pgjournal.Journal)(nil).Shared().(Schema) }
 
-// CheckMigration checks, without changing anything, that the role may create the journal's tables.
+// CheckMigration checks, without changing anything, that the role may create and alter the journal's tables.
 func CheckMigration(ctx context.Context, c storage.Config) error {
 	pool, err := newPool(ctx, c.Postgres, new(pgclient.PrimaryFinder))
 	if err != nil {
 		return err
 	}
 	defer pool.Close()
-	var allowed bool
-	if err := pool.QueryRow(ctx, `SELECT coalesce(has_schema_privilege(to_regnamespace('longshore')::oid, 'CREATE'),
-		has_database_privilege(current_database(), 'CREATE'))`).Scan(&allowed); err != nil {
+	const query = `SELECT
+		coalesce(has_schema_privilege(to_regnamespace('longshore')::oid, 'CREATE'), has_database_privilege(current_database(), 'CREATE')),
+		NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND NOT pg_has_role(tableowner, 'USAGE'))`
+	var mayCreate, ownsTables bool
+	if err := pool.QueryRow(ctx, query).Scan(&mayCreate, &ownsTables); err != nil {
 		return fmt.Errorf("check the role's privileges: %w", err)
 	}
-	if !allowed {
+	if !ownsTables {
+		return errors.New(`the schema needs a migration, and another role owns its tables: run "longshore journal migrate" as that role`)
+	}
+	if !mayCreate {
 		return errors.New(`the schema needs a migration, and this role lacks the CREATE privilege: run "longshore journal migrate" as a role that has it`)
 	}
 	return nil

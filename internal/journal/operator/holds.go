@@ -28,7 +28,7 @@ func (j *Journal) Holds(ctx context.Context) (h Holds, err error) {
 		switch {
 		case err == nil:
 			h.state = *state
-		case !errors.Is(err, sources.ErrOldSchema) && !errors.Is(err, sources.ErrDamaged): // treat an unreadable record of sources as having no moves
+		case !errors.Is(err, sources.ErrDamaged): // treat an unreadable record of sources as having no moves
 			return h, err
 		}
 	}

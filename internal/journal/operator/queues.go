@@ -32,8 +32,6 @@ func (j *Journal) Recorded(ctx context.Context) ([]queue.Broker, error) {
 	}
 	s, err := sources.Read(ctx, j.Builtin.Sources())
 	switch {
-	case errors.Is(err, sources.ErrOldSchema):
-		return nil, nil
 	case errors.Is(err, sources.ErrDamaged): // the damaged record may have listed a broker with queues, so report one as unreachable
 		return []queue.Broker{{Source: stored.Source{Searchable: true}, Err: err}}, nil
 	case err != nil:

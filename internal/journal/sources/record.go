@@ -35,9 +35,6 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// ErrOldSchema means that a journal's schema has no place for the record.
-var ErrOldSchema = errors.New(`the journal's schema is too old to record queues: run "longshore journal migrate"`)
-
 // ErrDamaged means that a record cannot be decoded.
 var ErrDamaged = errors.New("the journal's record of queues is damaged: delete the service's row from the table sources, which also ends any move")
 
