@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,10 +17,13 @@ const abandonedQuery = `SELECT ARRAY(
 		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
-// FindDestination warns about an ID sequence that hides messages, a missing migration, and the topic's
+// FindDestination warns about an ID sequence that hides messages, and the topic's
 // abandoned groups, which retain every message. It also warns if the topic has no group. Every topic exists, so
 // that is the only sign of a mistyped name. Dead-letter topics often have no group, so they are exempt.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
+	if s.schema.isOutdated() {
+		return nil // the groups cannot be listed until the first publish migrates the schema
+	}
 	if err := s.checkTopic(ctx, to.Name); err != nil || to.Subscribed || to.Purpose == pluginapi.PurposeDeadLetter {
 		return err
 	}
@@ -32,13 +34,13 @@ func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) erro
 	return &pluginapi.Finding{Warning: true, Message: "the topic has no readers, so its messages pile up", Fix: "correct its name, or start its consumer"}
 }
 
-// FindSource warns about a misconfigured ID sequence, abandoned groups and a missing migration.
+// FindSource warns about a misconfigured ID sequence and abandoned groups.
 func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
 	return s.checkTopic(ctx, source.Name)
 }
 
 func (s *session) checkTopic(ctx context.Context, topic string) error {
-	if !s.schema.exists() {
+	if !s.schema.isCurrent() {
 		return nil
 	}
 	switch cachesIDs, hasHidden, err := s.db.audit(ctx, "g.topic = $1", topic); {
@@ -49,7 +51,7 @@ func (s *session) checkTopic(ctx context.Context, topic string) error {
 	case hasHidden:
 		return &pluginapi.Finding{Warning: true, Message: s.db.inSchema(resetWarning), Fix: resetFix}
 	}
-	return cmp.Or(s.findAbandoned(ctx, topic), s.schema.checkUpgrade())
+	return s.findAbandoned(ctx, topic)
 }
 
 func (s *session) logAbandoned(ctx context.Context) {

@@ -80,18 +80,13 @@ func TestMessagesOfAFailedClaimKeepTheirPlacesAndAttempts(t *testing.T) {
 	}
 }
 
-func TestFailedRefundOfExcessMessagesIsRepeatedOnEveryVersion(t *testing.T) {
-	t.Parallel()
-	for version := 1; version <= latestVersion; version++ {
-		f := fixtureAt(t, server.Database(t)+"&connect_timeout=60")
-		f.createVersion(version)
-		f.settings.SkipMigration = true
-		f.produce("fills the window", "2", "3", "4", "5")
-		f.proxyClaims(0).CutAt(tcpproxy.ToServer, settleRequest, 1, tcpproxy.Before)
-		sub := f.subscribe(f.connect(), options{Group: "g", Lease: longLease})
-		sub.receive(pluginapi.Room{Messages: 3, Bytes: 10})
-		sub.expectFirstAttempts("2", "3")
-	}
+func TestFailedRefundOfExcessMessagesIsRepeated(t *testing.T) {
+	f := newFixture(t)
+	f.produce("fills the window", "2", "3", "4", "5")
+	f.proxyClaims(0).CutAt(tcpproxy.ToServer, settleRequest, 1, tcpproxy.Before)
+	sub := f.subscribe(f.connect(), options{Group: "g", Lease: longLease})
+	sub.receive(pluginapi.Room{Messages: 3, Bytes: 10})
+	sub.expectFirstAttempts("2", "3")
 }
 
 func TestMessagesClaimedJustBeforeARestartKeepTheirPlacesAndAttempts(t *testing.T) {

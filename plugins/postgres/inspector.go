@@ -19,7 +19,7 @@ import (
 // maxScanned is how many rows a page with a filter examines. It keeps the query to a few milliseconds.
 const maxScanned = 4000
 
-// inspector implements pluginapi.QueueChanger. Its SQL works with every version of the schema.
+// inspector implements pluginapi.QueueChanger. It never migrates the schema.
 type inspector struct {
 	db     *database
 	schema *schema
@@ -39,13 +39,14 @@ func newInspector(ctx context.Context, db *database, schema *schema) *inspector 
 
 func (i *inspector) QueueStore() string { return i.store }
 
-// transact runs statements in a transaction. It does nothing if the schema does not exist yet.
+// transact runs statements in a transaction. It does nothing if the schema does not exist yet, and
+// fails if the schema needs a migration.
 func (i *inspector) transact(ctx context.Context, queue func(*pgx.Batch)) error {
-	if exists := i.schema.exists(); !exists {
-		err := i.db.call(ctx, "SELECT to_regclass('longshore_queue.messages') IS NOT NULL", nil, &exists)
-		if err != nil || !exists {
-			return err
-		}
+	if err := i.schema.refresh(ctx); err != nil || !i.schema.exists() {
+		return err
+	}
+	if i.schema.isOutdated() {
+		return i.schema.outdated()
 	}
 	return i.db.transactOnIndexes(ctx, queue)
 }

@@ -20,7 +20,6 @@ const storeErrorsTimeout = 3 * time.Second
 // a failure to store the error cannot fail the nack.
 type errorStore struct {
 	db      *database
-	schema  *schema
 	log     *slog.Logger
 	failing atomic.Bool // set after a failed write, so that repeated failures are logged only once
 }
@@ -37,7 +36,7 @@ func (s *errorStore) save(ctx context.Context, verdicts []pluginapi.Verdict) {
 			texts = append(texts, []byte(v.LastError))
 		}
 	}
-	if len(ids) == 0 || !s.schema.storesErrors() {
+	if len(ids) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeErrorsTimeout)

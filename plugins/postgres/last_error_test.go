@@ -145,18 +145,3 @@ func TestErrorIsNotInTheTextOfAQuery(t *testing.T) {
 		t.Errorf("the error is in the query %q", query)
 	}
 }
-
-func TestOldSchemaRequeuesWithoutTheError(t *testing.T) {
-	forEachOldVersion(t, func(t *testing.T, version int) {
-		f := emptyFixture(t)
-		f.createVersion(version)
-		f.settings.SkipMigration = true
-		conn := f.connect()
-		sub := f.subscribe(conn, options{Group: "g", Lease: longLease})
-		f.produce("1")
-		sub.requeue(sub.expect("1")[0], "failed")
-		sub.expect("1")
-		f.expectLastErrors(conn, "")
-		servicetest.Expect(t, "warnings", f.log.Lines("could not store why"))
-	})
-}

@@ -16,7 +16,7 @@ const (
 func (s *session) maintain(ctx context.Context) {
 	sweptTo := time.Unix(0, 0)
 	for i := 0; sleep(ctx, sweepInterval, nil); i++ {
-		if !s.schema.exists() {
+		if !s.schema.isCurrent() {
 			continue
 		}
 		if i%sweepsPerHour == 0 {

@@ -16,7 +16,6 @@ const followUpDelay = 25 * time.Millisecond
 // poller wakes a session's readers. A single query finds the waiting readers that have messages.
 type poller struct {
 	db       *database
-	schema   *schema
 	interval time.Duration
 	notified chan struct{} // a signal on this channel schedules a poll after followUpDelay
 
@@ -24,8 +23,8 @@ type poller struct {
 	readers map[*reader]struct{}
 }
 
-func newPoller(db *database, schema *schema, interval time.Duration) *poller {
-	return &poller{db: db, schema: schema, interval: interval, notified: make(chan struct{}, 1), readers: make(map[*reader]struct{})}
+func newPoller(db *database, interval time.Duration) *poller {
+	return &poller{db: db, interval: interval, notified: make(chan struct{}, 1), readers: make(map[*reader]struct{})}
 }
 
 // watch registers r for wakeups until the returned function is called.
@@ -65,10 +64,7 @@ func (p *poller) wake(matches func(*reader) bool) {
 // notify handles a notification for a topic.
 func (p *poller) notify(topic string) {
 	p.wake(func(r *reader) bool { return r.sub.Name == topic })
-	// Skip the follow-up poll on older schemas, where each topic is notified and a poll costs one claim per reader.
-	if p.schema.hasPoll() {
-		signal(p.notified)
-	}
+	signal(p.notified)
 }
 
 func (p *poller) run(ctx context.Context) {
@@ -95,7 +91,7 @@ func (p *poller) waitingGroups() (groups []int32) {
 // poll returns the groups that may have messages to claim. After an error it returns all groups, so that
 // their claims report the error.
 func (p *poller) poll(ctx context.Context, groups []int32) (due []int32) {
-	if !p.schema.hasPoll() || p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
+	if p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
 		return groups
 	}
 	return due

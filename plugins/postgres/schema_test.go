@@ -102,39 +102,61 @@ func forEachOldVersion(t *testing.T, test func(t *testing.T, version int)) {
 	}
 }
 
-func TestOldSchemaStaysInUseIfItCannotBeUpgraded(t *testing.T) {
-	forEachOldVersion(t, checkOldSchemaStaysInUse)
-}
-
-func checkOldSchemaStaysInUse(t *testing.T, version int) {
+func TestOldSchemaIsRefusedIfThePluginMayNotMigrateIt(t *testing.T) {
 	for name, prevent := range map[string]func(*fixture){
 		"skip_migration": func(f *fixture) { f.settings.SkipMigration = true },
 		"another owner": func(f *fixture) {
 			role := f.useNewRole()
 			f.db.exec("GRANT ALL ON SCHEMA longshore_queue TO " + role + "; GRANT ALL ON ALL TABLES IN SCHEMA longshore_queue TO " + role)
 		},
-		"refused": func(f *fixture) { f.db.exec(fmt.Sprintf("ALTER TABLE migrations ADD CHECK (version <= %d)", version)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := emptyFixture(t)
-			f.createVersion(version)
+			f.createVersion(latestVersion - 1)
 			prevent(f)
-			f.settings.PollInterval = core.Duration(10 * time.Millisecond)
-			conn := f.connect()
-			f.roundTrip(conn)
-			f.db.exec("SELECT publish('t', 'polled', delay => '50 ms')")
-			f.subscribe(conn, options{Group: "g"}).expect("polled")
-			f.awaitLog("WARN", "--migrations")
-			err := conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"})
-			found, ok := errors.AsType[*pluginapi.Finding](err)
-			if !ok || !strings.Contains(found.Message, fmt.Sprint("has version ", version)) {
-				t.Fatalf("got %v, want a warning about the version", err)
-			}
-			if !strings.Contains(found.Message, "last error") || strings.Contains(found.Message, "out of order") != (version < 3) {
-				t.Errorf("got %v, want exactly the risks of this version", err)
-			}
+			f.expectDialFault(core.FaultUnsupported, `run the SQL from "longshore-transport-postgres --migrations"`)
+			f.db.exec(postgres.MigrationSQL())
+			f.roundTrip(f.connect())
 		})
 	}
+}
+
+// The host repeats a subscribe that fails with a transient fault, until its connect timeout.
+func TestBlockedMigrationIsATransientFault(t *testing.T) {
+	f := emptyFixture(t)
+	f.createVersion(latestVersion - 1)
+	conn := f.connect()
+	f.db.exec("BEGIN;" + postgres.MigrationSQL())
+	encoded, err := pluginapi.EncodeOptions(options{Group: "g"})
+	check(t, err)
+	_, err = conn.Subscribe(t.Context(), pluginapi.Registration{Name: "t", Options: encoded})
+	if fault, _ := errors.AsType[*core.Fault](err); fault == nil || !fault.Transient || !strings.Contains(err.Error(), "end the transaction") {
+		t.Errorf("got %v, want a transient fault with its fix", err)
+	}
+	f.db.exec("ROLLBACK")
+	f.roundTrip(conn)
+	f.db.expectRows("SELECT max(version) FROM migrations", fmt.Sprintf("(%d)", latestVersion))
+}
+
+func TestToolsNeitherReadNorMigrateAnOldSchema(t *testing.T) {
+	f := emptyFixture(t)
+	f.createVersion(latestVersion - 1)
+	f.produce("kept")
+	tool := f.connect()
+	check(t, tool.(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: "t"}))
+	check(t, tool.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}))
+	_, listErr := tool.(pluginapi.QueueLister).Queues(t.Context())
+	_, deleteErr := tool.(pluginapi.QueueChanger).DeleteQueued(t.Context(), pluginapi.Queue{Name: "t"}, []string{"1"})
+	for _, err := range []error{listErr, deleteErr} {
+		if err == nil || !strings.Contains(err.Error(), "--migrations") {
+			t.Errorf("got %v, want an error that asks for the migration", err)
+		}
+	}
+	f.db.expectRows("SELECT max(version) FROM migrations", fmt.Sprintf("(%d)", latestVersion-1))
+
+	f.publish(f.connect(), message("migrates"))
+	got, _ := f.list(tool, pluginapi.QueueQuery{Queue: pluginapi.Queue{Name: "t"}})
+	servicetest.Expect(t, "messages", got, "migra", "kept")
 }
 
 // The upgrade runs while an open transaction holds the locks of a backup, a publisher and a consumer.

@@ -45,8 +45,8 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], states *rea
 	}
 	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, states: states, log: e.Logger, instanceID: e.InstanceID}
 	s.inspector = newInspector(ctx, db, schema)
-	s.lastErrors = &errorStore{db: db, schema: schema, log: e.Logger}
-	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))
+	s.lastErrors = &errorStore{db: db, log: e.Logger}
+	s.poller = newPoller(db, time.Duration(e.Settings.PollInterval))
 	s.listener = &listener{db: db, poller: s.poller, log: e.Logger, needed: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	s.background.Go(func() { s.poller.run(ctx) })

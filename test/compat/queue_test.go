@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -57,6 +58,31 @@ func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestFindAndEraseReportAnOldQueueAsNotSearched(t *testing.T) {
+	t.Parallel()
+	url := restore(t, postgres.New(t, "fsync=off"), "testdata/releases/2fb84b73/queue.sql")
+	service := filetest.Temp(t, "service.yaml", fmt.Appendf(nil, `
+journal: {postgres: %[1]q, service: shop}
+endpoints:
+  bus: {transport: postgres, settings: {url: %[1]q}}
+subscriptions:
+  - {from: bus, name: orders, options: {group: shipping}, forward: {to: bus, name: shipped}}
+`, url))
+	longshore(t, "", "", "journal", "migrate", service)
+	q := openQueue(t, url)
+	const state = "SELECT max(version), (SELECT count(*) FROM longshore_queue.messages) FROM longshore_queue.migrations"
+	before := q.rows(state)
+	const advice, incomplete = "longshore-transport-postgres --migrations", 11
+	wantExit(t, incomplete, advice, "find", service, "alice")
+	wantExit(t, incomplete, advice, "erase", service, "--key", "alice", "--queued", "--yes")
+	wantExit(t, 0, "bus", "doctor", service)
+	q.wantRows(state, before)
+
+	_, err := q.pool.Exec(q.ctx, pgqueue.MigrationSQL())
+	check(t, err)
+	wantExit(t, 0, "alice 2", "find", service, "alice")
 }
 
 // recordQueue saves a dump of a queue with a message in every state. [drainQueue] expects the same messages
