@@ -27,7 +27,7 @@ import (
 
 // letterJournal is a journal that is filled with dead letters.
 type letterJournal struct {
-	host.BatchJournal
+	host.Journal
 	admin journal.Inspector
 	log   string // the path of SQLite's write-ahead log
 }

@@ -31,7 +31,7 @@ const (
 // A timerJournal creates, opens and fills one kind of journal for BenchmarkScheduled.
 type timerJournal struct {
 	create func() (location string)
-	open   func(s *sample, location string) (j host.BatchJournal, closeEarly func() error)
+	open   func(s *sample, location string) (j host.Journal, closeEarly func() error)
 	// clone makes n copies of the message named "template". It uses SQL, because a service would take minutes.
 	// Each copy is named prefix plus a number, and is due at a random time between first and first+spread.
 	clone func(s *sample, location, prefix string, n int, first time.Time, spread time.Duration)
@@ -58,7 +58,7 @@ func sqliteTimers(b *testing.B) *timerJournal {
 	return &timerJournal{
 		backlogs: make(map[int]string),
 		create:   b.TempDir,
-		open: func(s *sample, dir string) (host.BatchJournal, func() error) {
+		open: func(s *sample, dir string) (host.Journal, func() error) {
 			j := s.journal(dir)
 			return j, j.Close
 		},
@@ -81,7 +81,7 @@ func postgresTimers(b *testing.B) *timerJournal {
 	return &timerJournal{
 		backlogs: make(map[int]string),
 		create:   func() string { return pg.Database(b) },
-		open: func(s *sample, url string) (host.BatchJournal, func() error) {
+		open: func(s *sample, url string) (host.Journal, func() error) {
 			j := s.pgJournal(postgres.Pool(s, url))
 			return j, func() error { return j.Close(s.ctx) }
 		},
@@ -172,7 +172,7 @@ func (j *timerJournal) burst(s *sample, location string, _ int) {
 }
 
 // awaitNoCopies waits until the published messages have left the journal, so the next sample does not resend them.
-func (s *sample) awaitNoCopies(j host.BatchJournal) {
+func (s *sample) awaitNoCopies(j host.Journal) {
 	s.await("the published messages to leave the journal", func() bool {
 		stats, err := j.Stats(s.ctx)
 		s.check(err)

@@ -85,7 +85,7 @@
 //
 //   - Tools and test kits use [Host.Describe], [EndpointDescription],
 //     [Host.LookupSubscription] and [WithPlugins].
-//   - Journals implement [Journal], [BatchJournal] and [Tx], using the types of package
+//   - Journals implement [Journal] and [Tx], using the types of package
 //     journaltype. Packages journal (SQLite) and pgjournal (PostgreSQL) are ready to use.
 //   - Telemetry adapters implement [Meter], [PollingMeter], [Tracer] and
 //     [PropagatingTracer], using [TraceInfo] and event types such as [HandledEvent].

@@ -42,10 +42,10 @@ type Health struct {
 	// messages that have a schedule name or were stored by "longshore move", the count lags by 5 s,
 	// or by up to a minute if there are millions.
 	Scheduled int `json:"scheduled,omitempty"`
-	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
+	// Parked is the number of messages in the journal whose publish failed and will be
 	// tried again.
 	Parked int `json:"parked,omitempty"`
-	// Orphaned is the number of messages in a [BatchJournal] for endpoints or subscriptions that
+	// Orphaned is the number of messages in the journal for endpoints or subscriptions that
 	// are not configured or are permanently lost.
 	Orphaned int `json:"orphaned,omitempty"`
 	// Outbox is the number of messages that transactions have committed and that are
@@ -292,7 +292,7 @@ const (
 type Counters struct {
 	Received     uint64 `json:"received"`
 	Acked        uint64 `json:"acked"`
-	Retried      uint64 `json:"retried"`       // requeued, republished, retried locally, or stored in a BatchJournal
+	Retried      uint64 `json:"retried"`       // requeued, republished, retried locally, or stored in the journal
 	Dropped      uint64 `json:"dropped"`       // discarded without a dead letter, including lost messages
 	DeadLettered uint64 `json:"dead_lettered"` // published as a dead letter
 	Parked       uint64 `json:"parked"`        // saved in the journal after a failed publish

@@ -94,7 +94,7 @@ func (f *finder) findInSources() {
 // endpoint get a single finding, because that wait also explains any blocked keys and overdue messages.
 func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delays *engine.Delays) {
 	found := diagnosis.Finding{Endpoint: at.Endpoint, Subscription: at.Name}
-	if f.run.opts.journal.StoresLocalRetries() {
+	if f.run.opts.journal.Exists() {
 		found.Messages = diagnosis.InRetries
 	}
 	if delays.Awaited != "" && delays.Stored > 0 {

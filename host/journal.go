@@ -6,21 +6,20 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// Journal stores delayed retries and unpublishable messages so that they survive a restart. See
+// Journal stores retries, dead letters and delayed publishes so that they survive a restart. See
 // [journaltype.Journal] for its methods.
 type Journal = journaltype.Journal
 
-// BatchJournal is a [Journal] that the host reads while it runs, so that waiting retries take no
-// memory. See [journaltype.BatchJournal] for its methods.
+// BatchJournal is another name for [Journal].
 type BatchJournal = journaltype.BatchJournal
 
 // Copy is a message that the host publishes later. See [journaltype.Copy].
 type Copy = journaltype.Copy
 
-// Row is a copy in a [Journal]. See [journaltype.Row].
+// Row is a stored copy with its remaining delay. See [journaltype.Row].
 type Row = journaltype.Row
 
-// JournalEntry is a copy in a [BatchJournal]. See [journaltype.JournalEntry].
+// JournalEntry is a copy in a [Journal]. See [journaltype.JournalEntry].
 type JournalEntry = journaltype.JournalEntry
 
 // JournalBatch is a group of writes. See [journaltype.JournalBatch].

@@ -15,8 +15,7 @@ import (
 // errors and attempt history. A message is stored before it is acked. List, replay and
 // delete them with journal.OpenAdmin or "longshore dlq". It is the default with a journal.
 //
-// It needs [WithJournal] with a [BatchJournal] that is a [dlq.Store], such as that of
-// journal.Open.
+// It needs [WithJournal].
 //
 // Logs and hooks call this destination "dead-letters@journal".
 func StoreDeadLetters() Rule {
@@ -62,12 +61,12 @@ func WithDeadLetterRetention(d time.Duration) Option {
 }
 
 // checkStore returns an error for each subscription that uses StoreDeadLetters, if the
-// journal has no dead-letter store.
+// host has no journal.
 func (top *topology) checkStore() (found []Finding) {
 	for _, s := range top.subs {
-		if s.rules().storeDeadLetters && !s.journal().StoresDeadLetters() {
+		if s.rules().storeDeadLetters && !s.journal().Exists() {
 			f := s.newFinding()
-			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal with a dead-letter store", locationStrings(s.locationOf("StoreDeadLetters"))
+			f.Option, f.Message, f.Places = "StoreDeadLetters", "needs a journal", locationStrings(s.locationOf("StoreDeadLetters"))
 			f.Fix = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 			if !alreadyReported(found, f, s.rules().defaulted[f.Option]) {
 				found = append(found, f)

@@ -89,9 +89,7 @@ func (s *storedRoutes) inspect(a *attachedEndpoint, key routeKey) (route fate.Ro
 	ctx, cancel := context.WithTimeout(a.run.lifetime, storedRouteTimeout)
 	defer cancel()
 	route, cacheable, err = a.inspectRoute(ctx, &transportpb.Target{Name: key.Name, Purpose: key.purpose})
-	// With a plain Journal, return the route even if its capabilities are a guess.
-	// Otherwise the row would be parked, and a plain Journal never retries parked rows.
-	if cacheable || !a.run.opts.journal.Offloads() {
+	if cacheable {
 		return route, cacheable, err
 	}
 	if s.unansweredAt == nil {

@@ -94,7 +94,7 @@ func (s *servedSubscription) describeMemory() string {
 		unbounded = append(unbounded, "this window ("+why+")")
 	}
 	switch {
-	case !r.opts.journal.Offloads():
+	case !r.opts.journal.Exists():
 		unbounded = append(unbounded, "retries that wait in memory")
 	case s.losesUnread():
 		unbounded = append(unbounded, "its due retries")

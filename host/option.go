@@ -94,7 +94,7 @@ func WithLogger(l *slog.Logger) Option {
 // A retry is stored before its delivery is acked, and shutdown does not wait for it. Create j
 // with journal.Open, and close it after Run returns. By default there is no journal.
 //
-// With a [BatchJournal], such as that of journal.Open:
+// With a journal:
 //   - Messages wait on disk, so [WithWaitingLimits] does not limit them.
 //   - A message that cannot be published is parked, and tried again after a delay that
 //     grows from 5 s to 5 minutes.
@@ -144,7 +144,7 @@ func WithPublishLimit(d time.Duration) Option {
 
 // WithWaitingLimits limits the delayed retries held in memory, by count and by
 // bytes. Beyond either limit a delivery stays unsettled instead. The defaults are
-// 100,000 messages and 256 MiB. Messages that wait in a [BatchJournal] do not count.
+// 100,000 messages and 256 MiB. Messages that wait in a journal do not count.
 //
 // Each retry counts as its payload and headers, plus an eighth for allocator
 // rounding, plus about 500 B. Add 600 B if a hook or meter observes it, and 1 KiB while

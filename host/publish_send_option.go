@@ -81,8 +81,8 @@ func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id }
 // due. Without a journal, or in a [Request], such a delay is an error.
 //
 // The receipt of a stored message is empty and means that the journal has it durably.
-// If the transport later refuses the message, it is parked; see [WithJournal]. While a
-// [BatchJournal] is failing, the publish waits. If it is cancelled or times out with
+// If the transport later refuses the message, it is parked; see [WithJournal]. While the
+// journal is failing, the publish waits. If it is cancelled or times out with
 // [PublishError.MaybeSent] set, the message may still be stored.
 //
 // See also [WithSendAt] and [WithScheduleName].

@@ -11,16 +11,14 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // Tx is a journal's outbox within a database transaction. Package pgjournal makes one from a
-// pgx.Tx or a *sql.Tx.
-type Tx interface {
-	// Enqueue stores a message that is published after the commit, and not before delay has passed.
-	Enqueue(ctx context.Context, c Copy, delay time.Duration) error
-}
+// pgx.Tx or a *sql.Tx. See [journaltype.Tx] for its method.
+type Tx = journaltype.Tx
 
 // WithOutboxOrderByKey makes the outbox keep the order of each key instead of each destination, so
 // that it can publish messages with different keys at the same time. Set keys with [WithKey].

@@ -16,7 +16,7 @@ type Result uint8
 // The results.
 const (
 	ResultAcked        = Result(settlement.ResultAcked)        // acknowledged
-	ResultRetried      = Result(settlement.ResultRetried)      // requeued, republished, or stored in a BatchJournal
+	ResultRetried      = Result(settlement.ResultRetried)      // requeued, republished, or stored in the journal
 	ResultDropped      = Result(settlement.ResultDropped)      // discarded without a dead letter
 	ResultDeadLettered = Result(settlement.ResultDeadLettered) // published as a dead letter
 	ResultParked       = Result(settlement.ResultParked)       // could not be published; saved in the journal
@@ -60,7 +60,7 @@ type Failure struct {
 // accepted the verdict. It skips deliveries left unsettled by [Leave] or
 // [FailFast], or released unhandled at shutdown. Each message is copied for f.
 //
-// With a [BatchJournal], a delayed retry is reported as [ResultRetried] once it is stored
+// With a journal, a delayed retry is reported as [ResultRetried] once it is stored
 // and acked. Otherwise it is reported after the delay, when its copy is published.
 //
 // Calls run one at a time on a separate goroutine per subscription, in the order

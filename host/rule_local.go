@@ -15,10 +15,9 @@ type localRules struct {
 // it when other consumers read the same topic. Without a retry limit or a dead-letter
 // destination, a message is retried until it succeeds.
 //
-// If the journal is a localretry.Store, such as that of journal.Open, the message is
-// stored and acked, and attempts are counted across restarts. Otherwise it waits
-// unacked in the subscription's [Window], and a crash or a lost connection resets its
-// attempt count.
+// With a journal, the message is stored and acked, and attempts are counted across restarts.
+// Otherwise it waits unacked in the subscription's [Window], and a crash or a lost connection
+// resets its attempt count.
 //
 // With a journal, local retries are the default on most transports; see [WithServiceDefaults].
 // Under [Lossy], they are the default only if replicas share the journal, or if the subscription
@@ -90,8 +89,6 @@ func (s *servedSubscription) orderFindings() []Finding {
 		f.Message, f.Fix = "needs a key", "add ByKey or ByKeyFunc"
 	case rules.holdOnDeadLetter && !rules.storeDeadLetters:
 		f.Message, f.Fix = "only a stored dead letter can hold its key", "add StoreDeadLetters, or remove HoldOnDeadLetter"
-	case rules.holdOnDeadLetter && s.journal().StoresDeadLetters() && !s.journal().StoresLocalRetries():
-		f.Message, f.Fix = "this journal cannot hold keys", "use journal.Open or another localretry.Store, or remove HoldOnDeadLetter"
 	default:
 		return nil
 	}

@@ -61,7 +61,6 @@ func (s *servedSubscription) describeRules() (fate.Policy, fate.Declared) {
 		Errors:         rules.errorClasses(),
 		Floor:          floor,
 		Journal:        s.journal().Exists(),
-		BatchJournal:   s.journal().Offloads(),
 		Workers:        rules.workers,
 		ByKey:          rules.keyed(),
 		KeepOrder:      rules.keepOrder,
@@ -73,7 +72,6 @@ func (s *servedSubscription) describeRules() (fate.Policy, fate.Declared) {
 
 		LocalRetries:     rules.local,
 		PreferLocal:      rules.prefersLocal,
-		LocalJournal:     s.journal().StoresLocalRetries(),
 		StoreDeadLetters: rules.storeDeadLetters,
 	}
 	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {
@@ -136,7 +134,7 @@ func (s *servedSubscription) resolvePolicy() bool {
 	s.policy.Local = choice.NoNacks
 	switch own := s.ownAddress(); {
 	case choice.NoCopies:
-		s.retryRoute = settlement.LocalRoute(s.declared.LocalJournal)
+		s.retryRoute = settlement.LocalRoute(s.declared.Journal)
 	case !rules.retryTo.IsZero():
 		s.retryRoute = to(s.resolve(rules.retryTo), transportpb.Purpose_PURPOSE_RETRY)
 	case rules.retryFunc != nil:

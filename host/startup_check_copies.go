@@ -28,7 +28,7 @@ func (top *topology) annotateRoute(route fate.Route, purpose transportpb.Purpose
 	if !route.Drops || route.Caps.Headers == core.HeadersNone { // without headers, the host cannot recognize its copy
 		return route
 	}
-	route.Returns = a.run.opts.journal.Offloads() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(top.soleReaders(route.To)) > 0
+	route.Returns = a.run.opts.journal.Exists() && purpose == transportpb.Purpose_PURPOSE_RETRY && len(top.soleReaders(route.To)) > 0
 	return route
 }
 

@@ -137,9 +137,8 @@ type Progress struct {
 	Error   string
 }
 
-// Store is the optional interface of a host.BatchJournal that keeps dead letters. New
-// letters arrive in the journal's Write. A store must be safe for concurrent use, and must
-// offer each replay to only one host.
+// Store is the part of a host.Journal that keeps dead letters. New letters arrive in the journal's
+// Write. A store must be safe for concurrent use, and must offer each replay to only one host.
 type Store interface {
 	// RunningReplays returns the running replays, oldest first. The host polls it.
 	RunningReplays(ctx context.Context) ([]Replay, error)

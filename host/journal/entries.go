@@ -21,11 +21,12 @@ const (
 )
 
 // park counts a failure for each entry and ends its lease.
-func (d *database) park(ids []string, due int64, reason string) (changed int64, err error) {
+func (d *database) park(ids []string, due int64, reason string) error {
 	if len(ids) == 0 {
-		return 0, nil
+		return nil
 	}
-	return d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+idInList, due, reason, idList(ids))
+	_, err := d.exec("UPDATE entries SET failures = failures + 1, lease = NULL, due = ?, reason = ? WHERE "+idInList, due, reason, idList(ids))
+	return err
 }
 
 // scanCopies calls the function next for each entry that matches a WHERE clause, until next returns false.
@@ -68,7 +69,7 @@ func (d *database) readIntact(where string, args []any, messages int, bytes int6
 		return len(entries) < messages && size < bytes
 	})
 	if err == nil {
-		_, err = d.park(damaged, neverDue, stored.ErrDamaged.Error())
+		err = d.park(damaged, neverDue, stored.ErrDamaged.Error())
 	}
 	return entries, err
 }

@@ -14,17 +14,12 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Journal is a [host.BatchJournal], a [dlq.Store] and a [localretry.Store] in a SQLite file.
+// Journal is a [host.Journal] in a SQLite file.
 // It serves one host at a time and is safe for concurrent use.
 type Journal struct {
 	db     *database
 	lock   *os.File
 	unlock func() error
-
-	// dueMu guards the state of the Due method, which returns the entries that existed
-	// at Open. Due has already read the IDs up to dueCursor, and stops at lastIDAtOpen.
-	dueMu                   sync.Mutex
-	dueCursor, lastIDAtOpen int64
 
 	// claimsMu is held for a whole transaction, so that the claims in memory match
 	// those in the file.
@@ -101,9 +96,6 @@ func (j *Journal) initialize() error {
 		if err := j.db.migrate(); err != nil {
 			return err
 		}
-		if j.lastIDAtOpen, err = j.db.lastID(); err != nil {
-			return err
-		}
 		if _, err := j.db.exec("DELETE FROM local_claims"); err != nil {
 			return err
 		}
@@ -121,7 +113,7 @@ func (j *Journal) Close() error {
 	return wrapError(j.db.path, errors.Join(j.db.close(), j.unlock()))
 }
 
-// Write implements [host.BatchJournal]. The batch is synced to disk before Write returns.
+// Write implements [host.Journal]. The batch is synced to disk before Write returns.
 // After an error, such as a full disk, the journal remains usable.
 func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
 	var ids []string
@@ -149,7 +141,7 @@ func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, err
 	return ids, nil
 }
 
-// Claim implements [host.BatchJournal]. It does not sync the leases to disk.
+// Claim implements [host.Journal]. It does not sync the leases to disk.
 func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	var entries []host.JournalEntry
 	err := j.db.write(ctx, unsynced, func() (err error) {
@@ -174,7 +166,7 @@ func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journa
 	return entries, nil
 }
 
-// Stats implements [host.BatchJournal]. The result is sorted by endpoint.
+// Stats implements [host.Journal]. The result is sorted by endpoint.
 func (j *Journal) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 	err = j.db.read(ctx, func() error {
 		all, err = j.db.stats(schemaVersion)

@@ -105,6 +105,12 @@ func samples() []host.JournalEntry {
 	}
 }
 
+// removeFirst makes a small write: it deletes the first entry.
+func removeFirst(ctx context.Context, j *Journal) error {
+	_, err := j.Write(ctx, host.JournalBatch{Remove: []string{"1"}})
+	return err
+}
+
 func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	other := must(connect(j.db.path, readWrite))
@@ -112,7 +118,7 @@ func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	check(t, other.execScript("BEGIN IMMEDIATE"))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)
+	equal(t, removeFirst(ctx, j), context.DeadlineExceeded)
 }
 
 // Under synctest, a read that waited for the blocked write would hang the test.
@@ -124,7 +130,7 @@ func TestReadsContinueWhileAWriteWaitsForAnotherWriter(t *testing.T) {
 		defer other.close()
 		check(t, other.execScript("BEGIN IMMEDIATE"))
 		written := make(chan error)
-		go func() { written <- j.Forget(t.Context(), "1") }()
+		go func() { written <- removeFirst(t.Context(), j) }()
 		synctest.Wait()
 		equal(t, len(must(j.Stats(t.Context()))), 1)
 		check(t, other.execScript("COMMIT"))
@@ -160,5 +166,5 @@ func TestWritesAreSyncedAndClaimsAreNot(t *testing.T) {
 func TestCallsFailAfterClose(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	check(t, j.Close())
-	equal(t, j.Forget(t.Context(), "1"), fs.ErrClosed)
+	equal(t, removeFirst(t.Context(), j), fs.ErrClosed)
 }

@@ -21,14 +21,14 @@ var adminChecks = []check{
 	{"Inspector/ChangesSkipClaimedEntries", needsInspector, checkChangesSkipClaimed},
 	{"Inspector/CancelSpansPagesWhileTheHostWrites", needsInspector, checkCancelWhileWriting},
 	{"Inspector/CopiesWithAnyBytesAreFound", needsInspector, checkInspectEdgeCaseCopies},
-	{"Inspector/LocalEntriesWithAnyBytesAreFound", needsInspector | needsLocal, checkInspectEdgeCaseLocalRetries},
-	{"Inspector/CopiesAndLocalEntriesShareOneList", needsInspector | needsLocal, checkListHasCopiesAndLocalRetries},
-	{"Inspector/PageEndsAtItsByteLimit", needsInspector | needsLocal, checkPageByteLimit},
-	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", needsInspector | needsLocal, checkCancelKeepsHeldEntries},
-	{"Inspector/HeldKeysAreFiltered", needsInspector | needsLocal, checkHeldKeyFilters},
-	{"Inspector/EntriesAreFoundByMessageID", needsInspector | needsLocal, checkFindByMessageID},
+	{"Inspector/LocalEntriesWithAnyBytesAreFound", needsInspector, checkInspectEdgeCaseLocalRetries},
+	{"Inspector/CopiesAndLocalEntriesShareOneList", needsInspector, checkListHasCopiesAndLocalRetries},
+	{"Inspector/PageEndsAtItsByteLimit", needsInspector, checkPageByteLimit},
+	{"Inspector/CancelOfWaitingEntriesSparesThoseItReleases", needsInspector, checkCancelKeepsHeldEntries},
+	{"Inspector/HeldKeysAreFiltered", needsInspector, checkHeldKeyFilters},
+	{"Inspector/EntriesAreFoundByMessageID", needsInspector, checkFindByMessageID},
 	{"Inspector/CopyKeepsItsHistory", needsInspector, checkCopyHistory},
-	{"DeadLetters/AreCountedBySubscription", needsLetters, checkLetterStats},
+	{"DeadLetters/AreCountedBySubscription", 0, checkLetterStats},
 }
 
 // list pages through the matching entries, one per page, and returns "NAME:STATE" for

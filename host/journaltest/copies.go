@@ -17,18 +17,18 @@ import (
 )
 
 var copyChecks = []check{
-	{"Batch/AnyBytesRoundTrip", needsBatch, checkCopiesRoundTrip},
-	{"Batch/ClaimLeasesDueEntriesEarliestFirst", needsBatch, checkClaimLeases},
-	{"Batch/ClaimEndsAtTheByteLimit", needsBatch, checkClaimByteLimit},
-	{"Batch/ExtremeDueTimesDoNotWrap", needsBatch, checkExtremeDueTimes},
-	{"Batch/DuplicateKeyKeepsTheFirstEntry", needsBatch, checkDuplicateKey},
-	{"Batch/EachIDNamesItsOwnEntry", needsBatch, checkIDsMatchAddedEntries},
-	{"Batch/IDsAreNeverReused", needsBatch, checkIDsNeverReused},
-	{"Batch/StatsFollowEveryChange", needsBatch, checkStatsFollowChanges},
-	{"Batch/RepeatedBatchChangesNothing", needsBatch, checkRepeatedBatch},
-	{"Batch/LeasedEntriesReturnAfterARestart", needsBatch, checkLeasesAfterRestart},
-	{"Batch/NoMemoryIsShared", needsBatch, checkCopiesShareNoMemory},
-	{"Batch/CancelledWriteFails", needsBatch, checkCancelledWrite},
+	{"Batch/AnyBytesRoundTrip", 0, checkCopiesRoundTrip},
+	{"Batch/ClaimLeasesDueEntriesEarliestFirst", 0, checkClaimLeases},
+	{"Batch/ClaimEndsAtTheByteLimit", 0, checkClaimByteLimit},
+	{"Batch/ExtremeDueTimesDoNotWrap", 0, checkExtremeDueTimes},
+	{"Batch/DuplicateKeyKeepsTheFirstEntry", 0, checkDuplicateKey},
+	{"Batch/EachIDNamesItsOwnEntry", 0, checkIDsMatchAddedEntries},
+	{"Batch/IDsAreNeverReused", 0, checkIDsNeverReused},
+	{"Batch/StatsFollowEveryChange", 0, checkStatsFollowChanges},
+	{"Batch/RepeatedBatchChangesNothing", 0, checkRepeatedBatch},
+	{"Batch/LeasedEntriesReturnAfterARestart", 0, checkLeasesAfterRestart},
+	{"Batch/NoMemoryIsShared", 0, checkCopiesShareNoMemory},
+	{"Batch/CancelledWriteFails", 0, checkCancelledWrite},
 }
 
 // copyEntry returns a copy for subscription "s" of endpoint "a", due at timeAt(due).
@@ -52,7 +52,7 @@ func edgeCaseCopy(text string) host.Copy {
 
 func (s *suite) write(b host.JournalBatch) []string {
 	s.Helper()
-	ids := must(s.batch.Write(s.ctx, b))
+	ids := must(s.journal.Write(s.ctx, b))
 	equal(s, "number of IDs from Write", len(ids), len(b.Add))
 	equal(s, "Write returned an empty ID", slices.Contains(ids, ""), false)
 	return ids
@@ -66,18 +66,18 @@ func (s *suite) add(entries ...host.JournalEntry) []string {
 // claimAll claims the endpoint's entries that are due by timeAt(3600). The leases last
 // longer than any test.
 func (s *suite) claimAll(endpoint string) []host.JournalEntry {
-	return must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: endpoint, Now: timeAt(3600), Lease: 100 * year, Messages: 2 * moreThanAPage, Bytes: hugeLimit}))
+	return must(s.journal.Claim(s.ctx, host.JournalClaim{Endpoint: endpoint, Now: timeAt(3600), Lease: 100 * year, Messages: 2 * moreThanAPage, Bytes: hugeLimit}))
 }
 
 // claim leases up to n entries of endpoint "a" for a minute, and returns their message
 // names.
 func (s *suite) claim(now time.Time, n int) []string {
-	return mapSlice(must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: now, Lease: time.Minute, Messages: n, Bytes: math.MaxInt64})),
+	return mapSlice(must(s.journal.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: now, Lease: time.Minute, Messages: n, Bytes: math.MaxInt64})),
 		func(e host.JournalEntry) string { return e.Copy.Message.Name })
 }
 
 func (s *suite) stats() []host.JournalStats {
-	return slices.SortedFunc(slices.Values(must(s.batch.Stats(s.ctx))), func(a, b host.JournalStats) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	return slices.SortedFunc(slices.Values(must(s.journal.Stats(s.ctx))), func(a, b host.JournalStats) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
 }
 
 func checkCopiesRoundTrip(s *suite) {
@@ -117,7 +117,7 @@ func checkClaimLeases(s *suite) {
 func checkClaimByteLimit(s *suite) {
 	s.add(slices.Repeat([]host.JournalEntry{copyEntry("m", 0)}, 7)...)
 	for _, c := range []struct{ bytes, want int }{{1, 1}, {10, 2}, {11, 3}, {hugeLimit, 1}} {
-		got := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
+		got := must(s.journal.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
 		equal(s, fmt.Sprintf("number of 5-byte messages, of 7 in all, in the next Claim of %d bytes", c.bytes), len(got), c.want)
 	}
 }
@@ -219,7 +219,7 @@ func checkCopiesShareNoMemory(s *suite) {
 	e := copyEntry("m", 0)
 	s.add(e, copyEntry("m", 1))
 	clear(e.Copy.Message.Payload)
-	first := must(s.batch.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: year, Messages: 1, Bytes: hugeLimit}))
+	first := must(s.journal.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: year, Messages: 1, Bytes: hugeLimit}))
 	for _, second := range s.claimAll("a") {
 		clear(second.Copy.Message.Payload)
 	}
@@ -230,7 +230,7 @@ func checkCopiesShareNoMemory(s *suite) {
 func checkCancelledWrite(s *suite) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	cancel()
-	_, err := s.batch.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{copyEntry("m", 0)}})
+	_, err := s.journal.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{copyEntry("m", 0)}})
 	s.expectError("Write with a cancelled context", err, context.Canceled)
 	equal(s, "Stats after a failed Write", s.stats(), nil)
 }

@@ -13,15 +13,15 @@ import (
 )
 
 var editChecks = []check{
-	{"Edits/KeepTheLetterAndItsFirstMessage", needsLocal | needsEditor, checkEdit},
-	{"Edits/OriginalsCountTowardsAPage", needsLetters | needsEditor, checkEditedSize},
-	{"Edits/TextFindsTheOriginal", needsLetters | needsEditor, checkSearchOfOriginal},
-	{"Imports/AddEachLetterOnce", needsLetters | needsEditor, checkImport},
+	{"Edits/KeepTheLetterAndItsFirstMessage", needsEditor, checkEdit},
+	{"Edits/OriginalsCountTowardsAPage", needsEditor, checkEditedSize},
+	{"Edits/TextFindsTheOriginal", needsEditor, checkSearchOfOriginal},
+	{"Imports/AddEachLetterOnce", needsEditor, checkImport},
 }
 
 func checkEdit(s *suite) {
 	first := edgeCaseMessage("k")
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{HoldKey: "k", Letter: dlq.Letter{
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{HoldKey: "k", Letter: dlq.Letter{
 		MessageID: "m", Endpoint: "a", Subscription: "s", Time: timeAt(0), Message: first, Carry: []byte("c"),
 		Details: dlq.Details{Unreadable: true, History: []dlq.Attempt{{Time: timeAt(0), Error: "bad"}}},
 	}}}}))
@@ -44,9 +44,9 @@ func checkEdit(s *suite) {
 	want.Message.Headers, want.Carry = core.Headers{{Name: "new", Value: []byte("v")}}, nil
 	mustSucceed(s.editor.EditDeadLetter(s.ctx, id, append(core.Headers{{Name: core.CountHeader}}, want.Message.Headers...), want.Message.Payload))
 	expect("with new headers")
-	mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{before}}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{before}}))
 	expect("after a late result of the cancelled replay")
-	equal(s, "ReadReplay", must(s.letters.ReadReplay(s.ctx, s.startReplay(allLetters).ID, "", 9, hugeLimit)), []dlq.Letter{want})
+	equal(s, "ReadReplay", must(s.journal.ReadReplay(s.ctx, s.startReplay(allLetters).ID, "", 9, hugeLimit)), []dlq.Letter{want})
 	equal(s, "letters that hold a key", mapSlice(must(s.admin.HeldKeys(s.ctx, journal.Filter{}, 9)), func(k journal.HeldKey) string { return k.DeadLetter }), []string{id})
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-const needsAllParts = needsLocal | needsSchedule | needsEditor | needsErasure
+const needsAllParts = needsSchedule | needsEditor | needsErasure
 
 var eraseChecks = []check{
 	{"Erase/TextFindsEveryKind", needsAllParts, checkEraseByText},
@@ -159,7 +159,7 @@ func checkParkOfPublishes(s *suite) {
 	_, done, err := tools.Split(s.ctx, asRead, nil, nil)
 	equal(s, "Split of a claimed retry", must(done, err), false)
 	claimed[0].Attempts++
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: claimed[:1], Release: mapSlice(claimed[1:], localID)}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Reschedule: claimed[:1], Release: mapSlice(claimed[1:], localID)}))
 	_, done, err = tools.Split(s.ctx, asRead, nil, nil)
 	equal(s, "Split of a retry that has changed", must(done, err), false)
 
@@ -181,7 +181,7 @@ func checkEraseOfListed(s *suite) {
 	s.expectErasure(byPerson, func() {
 		s.changeNamed(scheduleCopy("replaced", copyWith(messageWith("bob")), 100), scheduleCopy("delayed", copyWith(hers), 100))
 		s.claimNamed("a", timeAt(50), 1)
-		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letterWith(hers), Replaces: s.claimLocal(1)[0].ID}}}))
+		mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letterWith(hers), Replaces: s.claimLocal(1)[0].ID}}}))
 		mustSucceed(s.editor.EditDeadLetter(s.ctx, edited, nil, []byte("nobody")))
 		s.addLocal(localWith(hers, ""))
 	}, "scheduled payload, scheduled payload, scheduled payload, retry payload, dead_letter payload",
@@ -221,7 +221,7 @@ func checkEraseOfBusy(s *suite) {
 
 func checkEraseOfHolders(s *suite) {
 	for _, holder := range names("first second") {
-		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letterWith(messageWith(holder)), HoldKey: "k"}}}))
+		mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letterWith(messageWith(holder)), HoldKey: "k"}}}))
 	}
 	s.addLocal(localEntry("third", "k", 0), localEntry("fourth", "k", 0), localEntry("fifth", "k", 9999), localEntry("sixth", "k", 0))
 	for _, step := range []struct{ text, list string }{
@@ -243,17 +243,17 @@ func checkEraseOfTraces(s *suite) {
 			l.History = []dlq.Attempt{{Error: reason, Replay: r.ID}}
 			p.Failed = []dlq.Letter{l}
 		}
-		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, p))
+		mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, p))
 	}
 	s.addLetters(letterWith(messageWith("bob"))) // a second letter keeps the replay running until the test stops it
 	stop("customer 7 is unknown", false)
 	stop("customer 17 is unknown", false)
 	stop("no mailbox "+person, true)
 	for _, key := range []string{`"a" "s" m`, `"a" "s" order-7`, `"a" "s" order-17`, "running"} {
-		mustSucceed(s.local.SetCrashMark(s.ctx, key, 1))
+		mustSucceed(s.journal.SetCrashMark(s.ctx, key, 1))
 	}
 	s.expectErasure(erase.Query{Key: "7"}, nil, "dead_letter key", "1 deleted")
 	equal(s, "reasons of the replays", mapSlice(must(s.admin.Replays(s.ctx, 9)), func(r dlq.Replay) string { return r.Reason }),
 		[]string{"(erased)", "customer 17 is unknown", "(erased)"})
-	equal(s, "crash marks", must(s.local.CrashMarks(s.ctx)), map[string]int{`"a" "s" order-17`: 1, "running": 1})
+	equal(s, "crash marks", must(s.journal.CrashMarks(s.ctx)), map[string]int{`"a" "s" order-17`: 1, "running": 1})
 }

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -78,7 +78,13 @@ func altering[T any](change func(*T)) func(*journal.Journal) host.Journal {
 	}
 }
 
-func TestOutcomesOfFaultyAndPartialJournals(t *testing.T) {
+// extended is a third party's journal with methods that the host does not call.
+type extended struct{ host.BatchJournal }
+
+func (extended) Store(context.Context, host.Copy, time.Duration) (string, error) { return "", nil }
+func (extended) Due(context.Context, int) ([]host.Row, error)                    { return nil, nil }
+
+func TestOutcomesOfFaultyAndMinimalJournals(t *testing.T) {
 	const model = "Lines/AgreeWithAModel/seed=0"
 	ignoresAwaits := altering(func(b *localretry.Batch) {
 		for _, entries := range [][]localretry.Entry{b.Add, b.Reschedule} {
@@ -116,14 +122,8 @@ func TestOutcomesOfFaultyAndPartialJournals(t *testing.T) {
 		{"has no groups", "Waits/", ignoresAwaits, "skipped: the store does not group"},
 		{"has groups", "Waits/", func(j *journal.Journal) host.Journal { return j }, ""},
 		{"cannot claim its groups", "Waits/", altering(func(c *localretry.Claim) { c.Awaits = core.Destination{} }), `got [], want ["probe"]`},
-		{"plain journal", "Journal/Due", func(j *journal.Journal) host.Journal { return struct{ host.Journal }{j} }, ""},
-		{"no local retries", model, func(j *journal.Journal) host.Journal {
-			type letterStore interface{ dlq.Store }
-			return struct {
-				host.BatchJournal
-				letterStore
-			}{j, j}
-		}, "skipped: the store has no localretry.Store"},
+		{"further methods", model, func(j *journal.Journal) host.Journal { return host.BatchJournal(extended{j}) }, ""},
+		{"only the required methods", model, func(j *journal.Journal) host.Journal { return struct{ host.Journal }{j} }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

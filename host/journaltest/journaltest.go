@@ -36,10 +36,10 @@ type Store struct {
 // [Store] and calls that function again. The subtests run one at a time, unless create calls
 // t.Parallel.
 //
-// A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store, an
-// Inspector, a [journal.Editor] or a method like [journal.Admin.Move] that the store lacks. Those
-// for scheduled messages and erasure run only on the built-in journals, and on types that embed
-// one. Those for waits run only if the store groups its entries by Awaits.
+// A subtest is skipped if it needs an Inspector, a [journal.Editor] or a method like
+// [journal.Admin.Move] that the store lacks. Those for scheduled messages and erasure run only on
+// the built-in journals, and on types that embed one. Those for waits run only if the store groups
+// its entries by Awaits.
 //
 // IDs can have any form. Times may be rounded to a second.
 func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
@@ -49,7 +49,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 }
 
 func allChecks() []check {
-	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, renameChecks,
+	return slices.Concat(copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, renameChecks,
 		scheduleChecks, scheduleAdminChecks, eraseChecks, waitChecks, modelChecks())
 }
 
@@ -57,10 +57,7 @@ func allChecks() []check {
 type requirements int
 
 const (
-	needsBatch requirements = 1 << iota
-	needsLetters
-	needsLocal
-	needsInspector
+	needsInspector requirements = 1 << iota
 	needsEditor
 	needsRenamer
 	needsSchedule
@@ -93,9 +90,6 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		has  bool
 		name string
 	}{
-		{needsBatch | needsLetters | needsLocal | needsInspector | needsSchedule, s.batch != nil, "host.BatchJournal"},
-		{needsLetters | needsLocal, s.letters != nil, "dlq.Store"},
-		{needsLocal, s.local != nil, "localretry.Store"},
 		{needsInspector, s.admin != nil, "journal.Inspector"},
 		{needsEditor, s.editor != nil, "journal.Editor"},
 		{needsRenamer, s.renamer != nil, "Move method"},

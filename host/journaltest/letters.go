@@ -17,14 +17,14 @@ import (
 )
 
 var letterChecks = []check{
-	{"DeadLetters/EachKeyIsStoredOnce", needsLetters, checkLetterDeduplication},
-	{"DeadLetters/OnlyOlderOnesExpire", needsLetters, checkLettersExpire},
-	{"DeadLetters/AnyBytesRoundTrip", needsLetters | needsInspector, checkLettersRoundTrip},
-	{"DeadLetters/AreFilteredGroupedAndPaged", needsLetters | needsInspector, checkLetterFilters},
-	{"DeadLetters/TextMatchesOnlyWhatUsersSee", needsLetters | needsInspector, checkLetterText},
-	{"DeadLetters/GroupsAreBounded", needsLetters | needsInspector, checkGroupLimit},
-	{"DeadLetters/GroupCoversLettersStoredOutOfOrder", needsLetters | needsInspector, checkGroupLastTime},
-	{"DeadLetters/ChangesSpanPagesAndSubscriptions", needsLetters | needsInspector, checkLetterChangesSpanPages},
+	{"DeadLetters/EachKeyIsStoredOnce", 0, checkLetterDeduplication},
+	{"DeadLetters/OnlyOlderOnesExpire", 0, checkLettersExpire},
+	{"DeadLetters/AnyBytesRoundTrip", needsInspector, checkLettersRoundTrip},
+	{"DeadLetters/AreFilteredGroupedAndPaged", needsInspector, checkLetterFilters},
+	{"DeadLetters/TextMatchesOnlyWhatUsersSee", needsInspector, checkLetterText},
+	{"DeadLetters/GroupsAreBounded", needsInspector, checkGroupLimit},
+	{"DeadLetters/GroupCoversLettersStoredOutOfOrder", needsInspector, checkGroupLastTime},
+	{"DeadLetters/ChangesSpanPagesAndSubscriptions", needsInspector, checkLetterChangesSpanPages},
 }
 
 var allLetters journal.DeadLetterFilter
@@ -63,7 +63,7 @@ func (s *suite) groupSummaries() []string {
 func (s *suite) expire(t time.Time) (total int) {
 	s.Helper()
 	for {
-		n := must(s.letters.ExpireDeadLetters(s.ctx, t))
+		n := must(s.journal.ExpireDeadLetters(s.ctx, t))
 		total += n
 		if n == 0 {
 			return total
@@ -114,13 +114,13 @@ func checkLettersRoundTrip(s *suite) {
 		equal(s, "DeadLetter", withValidUTF8(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), withValidUTF8(l))
 		r := s.startReplay(f)
 		equal(s, "endpoint and subscription of a replay", []string{r.Endpoint, r.Subscription}, []string{l.Endpoint, l.Subscription})
-		equal(s, "ReadReplay", mapSlice(must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit)), withValidUTF8), []dlq.Letter{withValidUTF8(l)})
+		equal(s, "ReadReplay", mapSlice(must(s.journal.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit)), withValidUTF8), []dlq.Letter{withValidUTF8(l)})
 		reason := l.Error + "!"
 		l.Error = reason
-		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{l}}))
+		mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: []dlq.Letter{l}}))
 		equal(s, "DeadLetter after a failed replay", withValidUTF8(must(s.admin.DeadLetter(s.ctx, l.ID)).Letter), withValidUTF8(l))
 		r = s.startReplay(f)
-		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Stop: reason}))
+		mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, dlq.Progress{Stop: reason}))
 		equal(s, "Reason of a stopped replay", must(s.admin.Replay(s.ctx, r.ID)).Reason, reason)
 	}
 }

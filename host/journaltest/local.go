@@ -19,16 +19,16 @@ import (
 )
 
 var localChecks = []check{
-	{"Local/AnyBytesRoundTrip", needsLocal, checkLocalRetriesRoundTrip},
-	{"Local/EntriesAreSeparateFromCopies", needsLocal, checkLocalRetriesSeparateFromCopies},
-	{"Local/ClaimsEndWithTheirHost", needsLocal, checkLocalClaimsAfterRestart},
-	{"Local/EntryThatIsAddedClaimedIsNotClaimedAgain", needsLocal, checkAddClaimed},
-	{"Local/IDsAreNeverReused", needsLocal, checkLocalIDsNeverReused},
-	{"Local/UnknownIDsAreIgnored", needsLocal, checkUnknownLocalIDs},
-	{"Local/ConcurrentClaimsReturnEachEntryOnce", needsLocal, checkConcurrentClaims},
-	{"Local/HeldKeysSpanPages", needsLocal, checkHeldKeysSpanPages},
-	{"Local/NoMemoryIsShared", needsLocal, checkLocalRetriesShareNoMemory},
-	{"Local/CrashMarksAreSetAndDeleted", needsLocal, checkCrashMarks},
+	{"Local/AnyBytesRoundTrip", 0, checkLocalRetriesRoundTrip},
+	{"Local/EntriesAreSeparateFromCopies", 0, checkLocalRetriesSeparateFromCopies},
+	{"Local/ClaimsEndWithTheirHost", 0, checkLocalClaimsAfterRestart},
+	{"Local/EntryThatIsAddedClaimedIsNotClaimedAgain", 0, checkAddClaimed},
+	{"Local/IDsAreNeverReused", 0, checkLocalIDsNeverReused},
+	{"Local/UnknownIDsAreIgnored", 0, checkUnknownLocalIDs},
+	{"Local/ConcurrentClaimsReturnEachEntryOnce", 0, checkConcurrentClaims},
+	{"Local/HeldKeysSpanPages", 0, checkHeldKeysSpanPages},
+	{"Local/NoMemoryIsShared", 0, checkLocalRetriesShareNoMemory},
+	{"Local/CrashMarksAreSetAndDeleted", 0, checkCrashMarks},
 }
 
 // localEntry returns a local retry for subscription "s" of endpoint "a", due at
@@ -48,7 +48,7 @@ func localName(e localretry.Entry) string { return e.Message.Name }
 func localID(e localretry.Entry) string   { return e.ID }
 
 func (s *suite) addLocal(entries ...localretry.Entry) {
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Add: entries}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Add: entries}))
 }
 
 // newLocalClaim returns a claim for n entries of subscription "s" that are due by
@@ -58,11 +58,11 @@ func newLocalClaim(n int) localretry.Claim {
 }
 
 func (s *suite) claimLocal(n int) []localretry.Entry {
-	return must(s.local.ClaimLocal(s.ctx, newLocalClaim(n)))
+	return must(s.journal.ClaimLocal(s.ctx, newLocalClaim(n)))
 }
 
 func (s *suite) localStats() []localretry.Stats {
-	return slices.SortedFunc(slices.Values(must(s.local.LocalStats(s.ctx))), func(a, b localretry.Stats) int {
+	return slices.SortedFunc(slices.Values(must(s.journal.LocalStats(s.ctx))), func(a, b localretry.Stats) int {
 		return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Subscription, b.Subscription))
 	})
 }
@@ -70,7 +70,7 @@ func (s *suite) localStats() []localretry.Stats {
 // lineLengths returns the number of entries for each order key of a subscription.
 func (s *suite) lineLengths(endpoint, subscription string) map[string]int {
 	lengths := make(map[string]int)
-	mustSucceed(s.local.HeldKeys(s.ctx, endpoint, subscription, func(key string, n int) { lengths[key] += n }))
+	mustSucceed(s.journal.HeldKeys(s.ctx, endpoint, subscription, func(key string, n int) { lengths[key] += n }))
 	return lengths
 }
 
@@ -91,16 +91,16 @@ func checkLocalRetriesRoundTrip(s *suite) {
 	for _, e := range want {
 		c := newLocalClaim(9)
 		c.Endpoint, c.Subscription = e.Endpoint, e.Subscription
-		got := must(s.local.ClaimLocal(s.ctx, c))
+		got := must(s.journal.ClaimLocal(s.ctx, c))
 		equal(s, "number of entries from ClaimLocal for subscription "+formatValue(e.Subscription), len(got), 1)
 		e.ID = got[0].ID
 		equal(s, "ClaimLocal", got[0], e)
 		e.Due, e.Attempts, e.State, e.History = timeAt(1), 7, []byte("\x00\xff"), append(e.History, dlq.Attempt{Number: 7, Time: timeAt(1), Error: e.Key})
-		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: []localretry.Entry{e}}))
-		equal(s, "ClaimLocal after Reschedule", must(s.local.ClaimLocal(s.ctx, c)), []localretry.Entry{e})
+		mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Reschedule: []localretry.Entry{e}}))
+		equal(s, "ClaimLocal after Reschedule", must(s.journal.ClaimLocal(s.ctx, c)), []localretry.Entry{e})
 		if e.OrderKey != "" {
 			l := dlq.Letter{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.Key, Time: timeAt(0)}
-			mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: l, Replaces: e.ID, HoldKey: e.OrderKey}}}))
+			mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: l, Replaces: e.ID, HoldKey: e.OrderKey}}}))
 			equal(s, "HeldKeys after a dead letter has replaced the only entry", s.lineLengths(e.Endpoint, e.Subscription), map[string]int{e.OrderKey: 1})
 		}
 	}
@@ -119,9 +119,9 @@ func checkLocalClaimsAfterRestart(s *suite) {
 	s.addLocal(localEntry("first", "k", 0), localEntry("held", "k", 0), localEntry("single", "", 1))
 	c := newLocalClaim(9)
 	c.Followers = 9
-	before := must(s.local.ClaimLocal(s.ctx, c))
+	before := must(s.journal.ClaimLocal(s.ctx, c))
 	equal(s, "ClaimLocal, apart from followers", mapSlice(before[:min(2, len(before))], localName), names("first single"))
-	equal(s, "ClaimLocal while all due entries are claimed", must(s.local.ClaimLocal(s.ctx, c)), nil)
+	equal(s, "ClaimLocal while all due entries are claimed", must(s.journal.ClaimLocal(s.ctx, c)), nil)
 	s.reopen()
 	equal(s, "ClaimLocal after a clean restart", s.claimLocal(9), before[:2])
 }
@@ -130,7 +130,7 @@ func checkAddClaimed(s *suite) {
 	added := []localretry.Entry{localEntry("late", "", 2), localEntry("keyless", "k", 1), localEntry("keyed", "", 0)}
 	added[1].ClaimedID = new(string)
 	added[2].ClaimedID, added[2].Key = new(string), "dedup"
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Add: added}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Add: added}))
 	var claimed, unclaimed []localretry.Entry
 	for _, e := range slices.Backward(added) {
 		if e.ClaimedID != nil && *e.ClaimedID != "" { // a store may decline
@@ -141,7 +141,7 @@ func checkAddClaimed(s *suite) {
 		}
 	}
 	equal(s, "ClaimLocal", mapSlice(s.claimLocal(9), localName), mapSlice(unclaimed, localName))
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Release: mapSlice(claimed, localID)}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Release: mapSlice(claimed, localID)}))
 	equal(s, "ClaimLocal after releasing the IDs from WriteLocal", mapSlice(s.claimLocal(9), localName), mapSlice(claimed, localName))
 }
 
@@ -153,7 +153,7 @@ func checkLocalIDsNeverReused(s *suite) {
 		equal(s, "number of entries from ClaimLocal", len(ids), 1)
 		equal(s, "ID "+formatValue(ids[0])+" is empty or reused", seen[ids[0]], false)
 		seen[ids[0]] = true
-		mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: ids}))
+		mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Remove: ids}))
 		s.reopen()
 	}
 }
@@ -163,7 +163,7 @@ func checkUnknownLocalIDs(s *suite) {
 	claimed := s.claimLocal(9)
 	equal(s, "ClaimLocal", mapSlice(claimed, localName), names("m"))
 	unknown := unknownIDs(claimed[0].ID)
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{
 		Reschedule: mapSlice(unknown, func(id string) localretry.Entry { e := claimed[0]; e.ID = id; return e }), Release: unknown, Remove: unknown,
 		DeadLetters: mapSlice(unknown, func(id string) localretry.DeadLetter {
 			return localretry.DeadLetter{Letter: dlq.Letter{Time: timeAt(0)}, Replaces: id}
@@ -183,11 +183,11 @@ func checkConcurrentClaims(s *suite) {
 			entries[i] = localEntry(fmt.Sprint(w, "-", i), strconv.Itoa(i), 0)
 		}
 		want = append(want, mapSlice(entries, localName)...)
-		group.Go(func() { got[w], errs[w] = addAndDrain(s.ctx, s.local, entries) })
+		group.Go(func() { got[w], errs[w] = addAndDrain(s.ctx, s.journal, entries) })
 	}
 	group.Wait()
 	mustSucceed(errors.Join(errs...))
-	rest := must(addAndDrain(s.ctx, s.local, nil))
+	rest := must(addAndDrain(s.ctx, s.journal, nil))
 	equal(s, "entries that concurrent callers claimed", sorted(mapSlice(append(slices.Concat(got...), rest...), localName)), sorted(want))
 	equal(s, "LocalStats after all were removed", s.localStats(), nil)
 }
@@ -235,12 +235,12 @@ func checkLocalRetriesShareNoMemory(s *suite) {
 func checkCrashMarks(s *suite) {
 	want := make(map[string]int)
 	for i, key := range append(edgeCaseStrings(), "", "k", "gone") {
-		mustSucceed(s.local.SetCrashMark(s.ctx, key, i+1))
+		mustSucceed(s.journal.SetCrashMark(s.ctx, key, i+1))
 		want[key] = i + 1
 	}
 	for _, key := range []string{"gone", "never set"} {
-		mustSucceed(s.local.SetCrashMark(s.ctx, key, 0))
+		mustSucceed(s.journal.SetCrashMark(s.ctx, key, 0))
 		delete(want, key)
 	}
-	equal(s, "CrashMarks", must(s.local.CrashMarks(s.ctx)), want)
+	equal(s, "CrashMarks", must(s.journal.CrashMarks(s.ctx)), want)
 }

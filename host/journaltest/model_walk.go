@@ -29,9 +29,9 @@ const mainSubscription, otherSubscription = "s", "t\x00\xff"
 
 func modelChecks() (checks []check) {
 	for seed := range uint64(walks) {
-		checks = append(checks, check{fmt.Sprint("Lines/AgreeWithAModel/seed=", seed), needsLocal, func(s *suite) {
+		checks = append(checks, check{fmt.Sprint("Lines/AgreeWithAModel/seed=", seed), 0, func(s *suite) {
 			(&randomWalk{suite: s, random: rand.New(rand.NewPCG(seed, 0))}).run()
-		}}, check{fmt.Sprint("Lines/AgreeWithAModelWithAwaits/seed=", seed), needsLocal, func(s *suite) {
+		}}, check{fmt.Sprint("Lines/AgreeWithAModelWithAwaits/seed=", seed), 0, func(s *suite) {
 			w := &randomWalk{suite: s, random: rand.New(rand.NewPCG(seed, 1)), setsAwaits: true}
 			w.model.groups = s.groupsByAwaits()
 			w.run()
@@ -152,10 +152,10 @@ func (w *randomWalk) writeBatch() {
 			w.model.add(e)
 		}
 	}
-	mustSucceed(w.local.WriteLocal(w.ctx, b))
+	mustSucceed(w.journal.WriteLocal(w.ctx, b))
 	if keyed && !slices.ContainsFunc(b.DeadLetters, func(l localretry.DeadLetter) bool { return l.Key == "" }) {
 		w.logStep("the same WriteLocal again, as when the reply to a commit is lost")
-		mustSucceed(w.local.WriteLocal(w.ctx, b))
+		mustSucceed(w.journal.WriteLocal(w.ctx, b))
 	}
 }
 
@@ -169,7 +169,7 @@ func (w *randomWalk) claimSome() {
 	if w.model.groups {
 		c.Awaits = w.randomAwaits()
 	}
-	got := must(w.local.ClaimLocal(w.ctx, c))
+	got := must(w.journal.ClaimLocal(w.ctx, c))
 	w.logStep("ClaimLocal of %q at %d, Messages %d, Followers %d, Bytes %d, Awaits %q: %s",
 		c.Subscription, c.Now.Unix(), c.Messages, c.Followers, c.Bytes, c.Awaits, mapSlice(got, localName))
 	ready := slices.DeleteFunc(w.model.waitingEntries(c.Subscription, c.Awaits), func(e *modelEntry) bool { return c.Awaits.IsZero() && e.Due.After(c.Now) })
@@ -248,7 +248,7 @@ func (w *randomWalk) deleteLetter() {
 		return
 	}
 	w.logStep("successful replay of %s", f.MessageID)
-	mustSucceed(w.letters.RecordReplay(w.ctx, w.startReplay(f).ID, dlq.Progress{Succeeded: mapSlice(w.deadLetters(f), letterID)}))
+	mustSucceed(w.journal.RecordReplay(w.ctx, w.startReplay(f).ID, dlq.Progress{Succeeded: mapSlice(w.deadLetters(f), letterID)}))
 }
 
 func (w *randomWalk) restart() {

@@ -14,10 +14,10 @@ import (
 )
 
 var renameChecks = []check{
-	{"Moves/MergeKeysInStoredOrder", needsLocal | needsRenamer, checkRenameMergesKeys},
-	{"Moves/TakeAWholeEndpoint", needsLocal | needsRenamer, checkRenameEndpoint},
-	{"Moves/SpanPages", needsLocal | needsRenamer, checkRenameSpansPages},
-	{"Moves/RefuseBadNamesAndRunningReplays", needsLetters | needsRenamer, checkRenameRefusals},
+	{"Moves/MergeKeysInStoredOrder", needsRenamer, checkRenameMergesKeys},
+	{"Moves/TakeAWholeEndpoint", needsRenamer, checkRenameEndpoint},
+	{"Moves/SpanPages", needsRenamer, checkRenameSpansPages},
+	{"Moves/RefuseBadNamesAndRunningReplays", needsRenamer, checkRenameRefusals},
 }
 
 // The source and target subscriptions of a Move. The target is the one that localEntry and claimLocal use.
@@ -34,13 +34,13 @@ func entryOf(at core.Destination, name, orderKey string, due int) localretry.Ent
 
 func (s *suite) addHoldingLetter(at core.Destination, orderKey string) {
 	letter := dlq.Letter{Endpoint: at.Endpoint, Subscription: at.Name, Time: timeAt(0), Error: "late", Message: message("letter")}
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: orderKey}}}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: orderKey}}}))
 }
 
 // finishDue claims and removes the due entries of the subscription newName, and returns their message names.
 func (s *suite) finishDue() []string {
 	claimed := s.claimLocal(hugeLimit)
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
 	return mapSlice(claimed, localName)
 }
 

@@ -12,12 +12,12 @@ import (
 )
 
 var replayChecks = []check{
-	{"Replays/RemoveOnlyLettersThatSucceeded", needsLetters | needsInspector, checkReplayResults},
-	{"Replays/AreReadInPages", needsLetters | needsInspector, checkReplayPages},
-	{"Replays/ContinueAfterARestart", needsLetters | needsInspector, checkReplayAfterRestart},
-	{"Replays/GoToAnotherSubscription", needsLetters | needsInspector, checkReplayTarget},
-	{"Replays/ShowWaitingLettersWhileRunning", needsLetters | needsInspector, checkReplayWaiting},
-	{"Replays/AreListedRunningFirst", needsLetters | needsInspector, checkReplayOrder},
+	{"Replays/RemoveOnlyLettersThatSucceeded", needsInspector, checkReplayResults},
+	{"Replays/AreReadInPages", needsInspector, checkReplayPages},
+	{"Replays/ContinueAfterARestart", needsInspector, checkReplayAfterRestart},
+	{"Replays/GoToAnotherSubscription", needsInspector, checkReplayTarget},
+	{"Replays/ShowWaitingLettersWhileRunning", needsInspector, checkReplayWaiting},
+	{"Replays/AreListedRunningFirst", needsInspector, checkReplayOrder},
 }
 
 // startReplay requests one replay. It then calls RunningReplays, as a host does before
@@ -26,7 +26,7 @@ func (s *suite) startReplay(f journal.DeadLetterFilter) dlq.Replay {
 	s.Helper()
 	replays := must(s.admin.RequestReplay(s.ctx, f, dlq.ReplayOptions{}))
 	equal(s, "number of replays from RequestReplay", len(replays), 1)
-	must(s.letters.RunningReplays(s.ctx))
+	must(s.journal.RunningReplays(s.ctx))
 	return replays[0]
 }
 
@@ -37,7 +37,7 @@ func (s *suite) replayProgress(id string) string {
 
 // readReplay calls ReadReplay and returns the message IDs of the letters.
 func (s *suite) readReplay(id, after string, n, size int) []string {
-	return mapSlice(must(s.letters.ReadReplay(s.ctx, id, after, n, size)), func(l dlq.Letter) string { return l.MessageID })
+	return mapSlice(must(s.journal.ReadReplay(s.ctx, id, after, n, size)), func(l dlq.Letter) string { return l.MessageID })
 }
 
 func checkReplayResults(s *suite) {
@@ -45,14 +45,14 @@ func checkReplayResults(s *suite) {
 	r := s.startReplay(allLetters)
 	equal(s, "RequestReplay for letters that are in a running replay", must(s.admin.RequestReplay(s.ctx, allLetters, dlq.ReplayOptions{})), nil)
 	equal(s, "letters that expire during their replay", s.expire(time.Now()), 0)
-	page := must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))
+	page := must(s.journal.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))
 	equal(s, "number of letters from ReadReplay", len(page), 4)
 
 	failed, gone := page[1], page[1]
 	failed.Message, failed.Error, failed.Replays = message("not stored"), "full", 1
 	gone.ID, gone.Error = "987654321", "gone"
 	for range 2 { // the host repeats the call if the reply to a commit is lost
-		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Succeeded: append(unknownIDs(page[0].ID), page[2].ID), Failed: []dlq.Letter{failed, gone}}))
+		mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, dlq.Progress{Succeeded: append(unknownIDs(page[0].ID), page[2].ID), Failed: []dlq.Letter{failed, gone}}))
 		equal(s, "replay after RecordReplay", s.replayProgress(r.ID), "running: 4 = 1 succeeded, 1 failed, 2 pending")
 		equal(s, "groups after RecordReplay", s.groupSummaries(), []string{"2 late", "1 full"})
 	}
@@ -64,11 +64,11 @@ func checkReplayResults(s *suite) {
 	mustSucceed(s.admin.CancelReplay(s.ctx, r.ID))
 	equal(s, "cancelled replay", s.replayProgress(r.ID), "cancelled: 4 = 1 succeeded, 1 failed, 2 pending")
 	equal(s, "ReadReplay after CancelReplay", s.readReplay(r.ID, "", 9, hugeLimit), nil)
-	equal(s, "RunningReplays after CancelReplay", must(s.letters.RunningReplays(s.ctx)), nil)
+	equal(s, "RunningReplays after CancelReplay", must(s.journal.RunningReplays(s.ctx)), nil)
 	equal(s, "letters that expire after CancelReplay", s.expire(timeAt(1)), 1)
 	next := s.startReplay(allLetters)
 	equal(s, "replay of the remaining letters", s.replayProgress(next.ID), "running: 2 = 0 succeeded, 0 failed, 2 pending")
-	mustSucceed(s.letters.RecordReplay(s.ctx, next.ID, dlq.Progress{Succeeded: []string{page[1].ID, page[3].ID}}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, next.ID, dlq.Progress{Succeeded: []string{page[1].ID, page[3].ID}}))
 	mustSucceed(s.admin.CancelReplay(s.ctx, next.ID))
 	equal(s, "replay that ended before CancelReplay", s.replayProgress(next.ID), "done: 2 = 2 succeeded, 0 failed, 0 pending")
 	equal(s, "groups after all letters are gone", s.groupSummaries(), nil)
@@ -80,7 +80,7 @@ func checkReplayPages(s *suite) {
 	equal(s, "ReadReplay of 2 letters", s.readReplay(id, "", 2, hugeLimit), names("m0 m1"))
 	equal(s, "ReadReplay of 1 byte", s.readReplay(id, "", 9, 1), names("m0"))
 	equal(s, "ReadReplay of 10 bytes after m0, with 5 in each message", s.readReplay(id, ids[0], 9, 10), names("m1 m2"))
-	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{Succeeded: ids[2:3]}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, id, dlq.Progress{Succeeded: ids[2:3]}))
 	equal(s, "ReadReplay after m2, which is deleted", s.readReplay(id, ids[2], 9, hugeLimit), names("m3"))
 }
 
@@ -94,28 +94,28 @@ func checkReplayAfterRestart(s *suite) {
 		ID: replays[0].ID, Endpoint: "a", Subscription: "s", Requested: replays[0].Requested, State: dlq.ReplayRunning, Total: 2, Pending: 2, ReplayOptions: options,
 	}
 	equal(s, "RequestReplay", replays[0], want)
-	equal(s, "RunningReplays", must(s.letters.RunningReplays(s.ctx)), replays)
+	equal(s, "RunningReplays", must(s.journal.RunningReplays(s.ctx)), replays)
 	want.Checkpoint = dlq.Checkpoint{Starts: 2, FailedInARow: 3}
-	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Checkpoint: &want.Checkpoint}))
-	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, want.ID, dlq.Progress{Checkpoint: &want.Checkpoint}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, want.ID, dlq.Progress{}))
 	s.reopen()
-	equal(s, "RunningReplays after a restart", must(s.letters.RunningReplays(s.ctx)), []dlq.Replay{want})
+	equal(s, "RunningReplays after a restart", must(s.journal.RunningReplays(s.ctx)), []dlq.Replay{want})
 	equal(s, "ReadReplay after a restart", s.readReplay(want.ID, "", 9, hugeLimit), names("m0 m1"))
-	mustSucceed(s.letters.RecordReplay(s.ctx, want.ID, dlq.Progress{Stop: "too many failures"}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, want.ID, dlq.Progress{Stop: "too many failures"}))
 	want.State, want.Reason = dlq.ReplayStopped, "too many failures"
 	equal(s, "stopped replay", must(s.admin.Replay(s.ctx, want.ID)), want)
-	equal(s, "RunningReplays after a stop", must(s.letters.RunningReplays(s.ctx)), nil)
+	equal(s, "RunningReplays after a stop", must(s.journal.RunningReplays(s.ctx)), nil)
 }
 
 func checkReplayTarget(s *suite) {
 	s.addLettersFromSpecs("s late")
 	options := dlq.ReplayOptions{Trial: 1, ToEndpoint: "b\x00", ToSubscription: "t\xff"}
 	must(s.admin.RequestReplay(s.ctx, allLetters, options))
-	running := must(s.letters.RunningReplays(s.ctx))
+	running := must(s.journal.RunningReplays(s.ctx))
 	equal(s, "number of RunningReplays", len(running), 1)
 	r := running[0]
 	equal(s, "source and options of the replay", []any{r.Endpoint, r.Subscription, r.ReplayOptions}, []any{"a", "s", options})
-	mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: must(s.letters.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, r.ID, dlq.Progress{Failed: must(s.journal.ReadReplay(s.ctx, r.ID, "", 9, hugeLimit))}))
 	equal(s, "replay", s.replayProgress(r.ID), "done: 1 = 0 succeeded, 1 failed, 0 pending")
 	equal(s, "letters of the first subscription", len(s.deadLetters(journal.DeadLetterFilter{Endpoint: "a", Subscription: "s"})), 1)
 }
@@ -128,12 +128,12 @@ func checkReplayWaiting(s *suite) {
 		return []any{r.Waiting, r.Due.Unix(), r.Error, r.Reason != ""}
 	}
 	p, none := dlq.Progress{Checkpoint: &dlq.Checkpoint{}, Waiting: 2, Due: timeAt(9), Error: "down\x00\xff"}, []any{0, time.Time{}.Unix(), "", false}
-	mustSucceed(s.letters.RecordReplay(s.ctx, id, p))
-	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, id, p))
+	mustSucceed(s.journal.RecordReplay(s.ctx, id, dlq.Progress{}))
 	equal(s, "Waiting, Due, Error and whether a Reason names the trial", waiting(), []any{2, timeAt(9).Unix(), p.Error, true})
-	mustSucceed(s.letters.RecordReplay(s.ctx, id, dlq.Progress{Checkpoint: p.Checkpoint}))
+	mustSucceed(s.journal.RecordReplay(s.ctx, id, dlq.Progress{Checkpoint: p.Checkpoint}))
 	equal(s, "the same after the retries", waiting(), none)
-	mustSucceed(s.letters.RecordReplay(s.ctx, id, p))
+	mustSucceed(s.journal.RecordReplay(s.ctx, id, p))
 	mustSucceed(s.admin.CancelReplay(s.ctx, id))
 	equal(s, "the same after CancelReplay", waiting(), none)
 }
@@ -144,6 +144,6 @@ func checkReplayOrder(s *suite) {
 	mustSucceed(s.admin.CancelReplay(s.ctx, ids[1]))
 	mustSucceed(s.admin.CancelReplay(s.ctx, ids[3]))
 	subscription := func(r dlq.Replay) string { return r.Subscription }
-	equal(s, "RunningReplays, oldest first", mapSlice(must(s.letters.RunningReplays(s.ctx)), subscription), names("w y"))
+	equal(s, "RunningReplays, oldest first", mapSlice(must(s.journal.RunningReplays(s.ctx)), subscription), names("w y"))
 	equal(s, "3 Replays, running ones and then the newest first", mapSlice(must(s.admin.Replays(s.ctx, 3)), subscription), names("y w z"))
 }

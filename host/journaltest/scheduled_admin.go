@@ -14,13 +14,13 @@ import (
 )
 
 var scheduleAdminChecks = []check{
-	{"Scheduled/AreListedOnlyIfAskedFor", needsSchedule | needsInspector | needsLocal, checkScheduledFilters},
-	{"Scheduled/AreChangedOnlyIfAskedFor", needsSchedule | needsInspector | needsLocal, checkScheduledChanges},
+	{"Scheduled/AreListedOnlyIfAskedFor", needsSchedule | needsInspector, checkScheduledFilters},
+	{"Scheduled/AreChangedOnlyIfAskedFor", needsSchedule | needsInspector, checkScheduledChanges},
 	{"Scheduled/AreFoundByAnyName", needsSchedule | needsInspector, checkInspectEdgeCaseNames},
 	{"Scheduled/AreFoundByMessageID", needsSchedule | needsInspector, checkFindScheduledByMessageID},
 	{"Scheduled/PageEndsAtItsByteLimit", needsSchedule | needsInspector, checkScheduledPageByteLimit},
 	{"Scheduled/ChangesSpanPages", needsSchedule | needsInspector, checkNamedChangesSpanPages},
-	{"Scheduled/MoveWithTheirEndpoint", needsSchedule | needsLocal | needsRenamer, checkRenameScheduled},
+	{"Scheduled/MoveWithTheirEndpoint", needsSchedule | needsRenamer, checkRenameScheduled},
 }
 
 // farAhead is an argument for timeAt that gives a time so far in the future that it never becomes due.

@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
@@ -26,11 +25,8 @@ type suite struct {
 	opener func() (Store, error)
 	closer func() error
 
-	plain   host.Journal
-	batch   host.BatchJournal
-	letters dlq.Store
+	journal host.Journal
 	counter dlq.Counter
-	local   localretry.Store
 	admin   journal.Inspector
 	editor  journal.Editor
 	renamer operator.Renamer
@@ -46,9 +42,9 @@ func (s *suite) open() {
 	if store.Journal == nil {
 		s.Fatal("open the store: Store.Journal is nil: set it to the journal to test")
 	}
-	s.plain, s.admin, s.closer = store.Journal, store.Inspector, store.Close
-	parts := durable.PartsOf(s.plain)
-	s.batch, s.letters, s.counter, s.local, s.named = parts.Batches, parts.Letters, parts.Counter, parts.Local, parts.Named
+	s.journal, s.admin, s.closer = store.Journal, store.Inspector, store.Close
+	parts := durable.PartsOf(s.journal)
+	s.counter, s.named = parts.Counter, parts.Named
 	tools := operator.Of(s.admin)
 	s.editor, s.renamer, s.builtin = tools.Editor, tools.Renamer, tools.Builtin
 }

@@ -11,12 +11,12 @@ import (
 )
 
 var waitChecks = []check{
-	{"Waits/AreClaimedInStoredOrder", needsLocal | needsWaits, checkWaitOrder},
-	{"Waits/AnyBytesRoundTrip", needsLocal | needsWaits, checkWaitsRoundTrip},
-	{"Waits/StrandNoEntry", needsLocal | needsWaits, checkWaitsStrandNothing},
-	{"Waits/EndWithRunNow", needsLocal | needsWaits | needsInspector, checkRunNowEndsWait},
-	{"Waits/AreMergedByAMove", needsLocal | needsWaits | needsRenamer, checkRenameMergesWaits},
-	{"Waits/EndWithErasure", needsLocal | needsWaits | needsErasure, checkErasureEndsWait},
+	{"Waits/AreClaimedInStoredOrder", needsWaits, checkWaitOrder},
+	{"Waits/AnyBytesRoundTrip", needsWaits, checkWaitsRoundTrip},
+	{"Waits/StrandNoEntry", needsWaits, checkWaitsStrandNothing},
+	{"Waits/EndWithRunNow", needsWaits | needsInspector, checkRunNowEndsWait},
+	{"Waits/AreMergedByAMove", needsWaits | needsRenamer, checkRenameMergesWaits},
+	{"Waits/EndWithErasure", needsWaits | needsErasure, checkErasureEndsWait},
 }
 
 // The destinations that the test entries wait for, in sorted order.
@@ -53,13 +53,13 @@ func (s *suite) waits() (all []localretry.Wait) {
 func (s *suite) claimWaiting(to core.Destination, n int) []localretry.Entry {
 	c := newLocalClaim(n)
 	c.Awaits = to
-	return must(s.local.ClaimLocal(s.ctx, c))
+	return must(s.journal.ClaimLocal(s.ctx, c))
 }
 
 // finishWaiting claims and removes the ready entries that await the given destination, and returns their names.
 func (s *suite) finishWaiting(to core.Destination) []string {
 	claimed := s.claimWaiting(to, hugeLimit)
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
 	return mapSlice(claimed, localName)
 }
 
@@ -68,7 +68,7 @@ func (s *suite) rescheduleOldest(from, to core.Destination, due int) {
 	claimed := s.claimWaiting(from, 1)
 	equal(s, "number of entries from ClaimLocal", len(claimed), 1)
 	claimed[0].Awaits, claimed[0].Due = to, timeAt(due)
-	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: claimed}))
+	mustSucceed(s.journal.WriteLocal(s.ctx, localretry.Batch{Reschedule: claimed}))
 }
 
 func checkWaitOrder(s *suite) {

@@ -3,34 +3,12 @@
 package journaltype
 
 import (
-	"context"
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// BatchJournal is a [Journal] that the host reads while it runs, so that waiting
-// retries take no memory. Package journal implements it on SQLite. The host then calls
-// only the three methods below, from one goroutine, and groups its writes.
-//
-// Claims have leases and the journal assigns the IDs, so an implementation can be shared
-// by several hosts with the same configuration.
-type BatchJournal interface {
-	Journal
-	// Write applies a batch atomically and durably, and returns the ID of each added
-	// entry. IDs are never empty and never reused.
-	Write(ctx context.Context, b JournalBatch) (ids []string, err error)
-	// Claim leases and returns due entries, earliest first. An entry is not returned
-	// again until its lease expires or it is rescheduled. Leases need not be durable.
-	// The host retains the returned entries, so the journal must not reuse their
-	// memory.
-	Claim(ctx context.Context, c JournalClaim) ([]JournalEntry, error)
-	// Stats describes each destination endpoint that has entries. The host calls it after
-	// every batch and once a second, so it must not scan the entries.
-	Stats(ctx context.Context) ([]JournalStats, error)
-}
-
-// JournalEntry is a message that a [BatchJournal] holds until it is published.
+// JournalEntry is a message that a [Journal] holds until it is published.
 type JournalEntry struct {
 	ID   string
 	Copy Copy
@@ -56,11 +34,10 @@ type JournalBatch struct {
 	// Remove deletes entries by ID.
 	Remove []string
 	// DeadLetters inserts dead letters, except those whose non-empty Key is already stored.
-	// It is empty unless the journal is a [dlq.Store].
 	DeadLetters []dlq.Letter
 }
 
-// JournalClaim selects the entries for [BatchJournal.Claim].
+// JournalClaim selects the entries for [Journal.Claim].
 type JournalClaim struct {
 	Endpoint string // the destination's endpoint
 	Now      time.Time

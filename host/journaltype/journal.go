@@ -3,9 +3,8 @@
 // Package journaltype defines the types that a host, its journals and their tools share. You need it
 // only to write a journal or a tool. Packages host and journal have aliases with the same names.
 //
-// A host uses a [Journal] or a [BatchJournal], which stores each outgoing message as a [Copy]. Tools
-// use an [Inspector], which lists an [Entry] or a [DeadLetter] for each stored message. Packages dlq
-// and localretry define the optional interfaces of a BatchJournal. A built-in journal also passes each
+// A host uses a [Journal], which stores each outgoing message as a [Copy]. Tools use an [Inspector],
+// which lists an [Entry] or a [DeadLetter] for each stored message. A built-in journal also passes each
 // [Problem] of a running host to the tools.
 package journaltype
 
@@ -15,33 +14,44 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Journal stores delayed retries and unpublishable messages so that they survive a
-// restart. It must be safe for concurrent use. Arguments are valid only until a
-// method returns, and writes must be durable by then.
+// Journal stores retries, dead letters and delayed publishes so that they survive a restart.
+// It must be safe for concurrent use. Arguments are valid only until a method returns.
+// Package journaltest checks an implementation.
 //
-// The host calls Forget when the publish of a stored copy is confirmed. If only
-// this process reads the copy's destination, the host waits until the copy has been
-// delivered and settled. The next run that uses the journal publishes any remaining
-// rows.
+// Write, Claim and Stats keep copies until they are published. The host calls them from one
+// goroutine, and groups its writes. It removes an entry when its publish is confirmed. If only this
+// process reads the copy's destination, it waits until the copy has been delivered and settled.
 //
-// With a plain Journal, retries also wait in memory, within host.WithWaitingLimits, and parked
-// messages are not tried again. See [BatchJournal].
+// Claims have leases and the journal assigns the IDs, so an implementation can be shared
+// by several hosts with the same configuration.
 type Journal interface {
-	// Store saves a copy that is due after delay and returns its row ID.
-	Store(ctx context.Context, c Copy, delay time.Duration) (row string, err error)
-	// Forget deletes a row. A missing row is not an error.
-	Forget(ctx context.Context, row string) error
-	// Park saves a message that could not be published, with the reason. If the
-	// copy was stored earlier, row is its ID and that row becomes the parked one.
-	// Otherwise row is empty.
-	Park(ctx context.Context, c Copy, row string, reason string) error
-	// Due returns up to n copies stored by previous runs, oldest first, with their
-	// remaining delays. It must not return rows stored by this run, or the same row
-	// twice.
-	Due(ctx context.Context, n int) ([]Row, error)
+	dlq.Store
+	localretry.Store
+
+	// Write applies a batch atomically and durably, and returns the ID of each added
+	// entry. IDs are never empty and never reused.
+	Write(ctx context.Context, b JournalBatch) (ids []string, err error)
+	// Claim leases and returns due entries, earliest first. An entry is not returned
+	// again until its lease expires or it is rescheduled. Leases need not be durable.
+	// The host retains the returned entries, so the journal must not reuse their
+	// memory.
+	Claim(ctx context.Context, c JournalClaim) ([]JournalEntry, error)
+	// Stats describes each destination endpoint that has entries. The host calls it after
+	// every batch and once a second, so it must not scan the entries.
+	Stats(ctx context.Context) ([]JournalStats, error)
+}
+
+// BatchJournal is another name for [Journal].
+type BatchJournal = Journal
+
+// Tx is a journal's outbox within a database transaction.
+type Tx interface {
+	// Enqueue stores a message that is published after the commit, and not before delay has passed.
+	Enqueue(ctx context.Context, c Copy, delay time.Duration) error
 }
 
 // Copy is a message that the host publishes later: a retry, a dead letter, or a publish
@@ -59,7 +69,8 @@ type Copy struct {
 	History []dlq.Attempt
 }
 
-// Row is a copy stored in a [Journal].
+// Row is a stored copy with its remaining delay. The host does not use it. It is the result of a
+// method named Due, which a [Journal] may have but does not need.
 type Row struct {
 	ID    string
 	Copy  Copy

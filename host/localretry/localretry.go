@@ -29,9 +29,8 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// Store is an optional interface of a host.BatchJournal that is also a [dlq.Store]. It must
-// be safe for concurrent use. Arguments are valid only until a method returns, and the host
-// keeps the returned memory.
+// Store is the part of a host.Journal that keeps local retries. It must be safe for concurrent
+// use. Arguments are valid only until a method returns, and the host keeps the returned memory.
 //
 // The entries of one subscription with the same non-empty OrderKey form a line, in the order
 // they were added. An entry that is not first in its line is held: it is not due, whatever

@@ -303,7 +303,6 @@ func TestServicesCannotSeeOrChangeEachOthersRows(t *testing.T) {
 	equal(t, contents(other), empty)
 
 	equal(t, claimAll(other), nil)
-	equal(t, must(other.Due(ctx, 9)), nil)
 	equal(t, must(other.RunningReplays(ctx)), nil)
 	equal(t, must(other.ReadReplay(ctx, "1", "", 9, 99)), nil)
 	must(other.Write(ctx, host.JournalBatch{Remove: ids, Reschedule: []host.JournalEntry{{ID: "1"}}}))

@@ -10,18 +10,12 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-var (
-	_ host.BatchJournal = (*Journal)(nil)
-	_ dlq.Store         = (*Journal)(nil)
-	_ localretry.Store  = (*Journal)(nil)
-)
+var _ host.Journal = (*Journal)(nil)
 
-// Write implements [host.BatchJournal]. It does not reschedule or remove an entry that another
+// Write implements [host.Journal]. It does not reschedule or remove an entry that another
 // replica has claimed, or whose claim this replica has lost.
 func (j *Journal) Write(ctx context.Context, batch host.JournalBatch) (ids []string, err error) {
 	d := j.db
@@ -98,7 +92,7 @@ func (d *database) findCopies(b *pgx.Batch, dedups [][]byte, ids *[]string) {
 	}
 }
 
-// Claim implements [host.BatchJournal]. A lease also ends when its replica leaves or is taken over.
+// Claim implements [host.Journal]. A lease also ends when its replica leaves or is taken over.
 func (j *Journal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := j.db
 	rows, err := j.claimEntries(ctx, mayBeLost, claimQuery, func(owner int64) []any {
@@ -114,7 +108,7 @@ func copiesOf(rows []entryRow) (entries []host.JournalEntry) {
 	return entries
 }
 
-// Stats implements [host.BatchJournal]. The result is sorted by endpoint. It omits
+// Stats implements [host.Journal]. The result is sorted by endpoint. It omits
 // endpoints that another live replica serves and this one does not.
 func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
 	if err := j.releaseUnknownClaims(ctx); err != nil {

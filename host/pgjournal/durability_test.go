@@ -94,7 +94,8 @@ func TestMessagesReadUnderAnEarlierServerStartAreNotRemoved(t *testing.T) {
 		lanes, _, err := j.Shared().ReadOutbox(ctx, "bus", nil, 2)
 		succeed(t, err)
 		return func() {
-			succeed(t, j.Forget(ctx, copies[0].ID), j.WriteLocal(ctx, localretry.Batch{Remove: []string{retries[0].ID}}),
+			must(j.Write(ctx, host.JournalBatch{Remove: []string{copies[0].ID}}))
+			succeed(t, j.WriteLocal(ctx, localretry.Batch{Remove: []string{retries[0].ID}}),
 				j.RecordReplay(ctx, replay, dlq.Progress{Succeeded: []string{letters[0].ID}}), j.Shared().SettleOutbox(ctx, lanes[0]))
 		}
 	}

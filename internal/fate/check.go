@@ -31,7 +31,6 @@ type Declared struct {
 	Workers        int // number of concurrent handler calls; 0 means 1
 	ByKey          bool
 	Batch          int  // maximum batch size; 0 means 1
-	BatchJournal   bool // the journal is a host.BatchJournal
 	KeepOrder      bool // later messages of a key wait for one that is being retried
 	HoldKey        bool // a stored dead letter also blocks the later messages of its key
 	SharedJournal  bool // all replicas use one journal
@@ -40,7 +39,6 @@ type Declared struct {
 
 	LocalRetries     bool // LocalRetries is set
 	PreferLocal      bool // local retries are the default, unless the transport fully supports nacks
-	LocalJournal     bool // the journal can store local retries
 	StoreDeadLetters bool // dead letters are stored in the journal
 }
 

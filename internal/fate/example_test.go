@@ -20,7 +20,7 @@ func Example() {
 	for _, source := range []core.Capabilities{counting, addressable, log} {
 		// At startup, choose the route.
 		policy := fate.Policy{MaxAttempts: 3, Backoff: true}
-		declared := fate.Declared{LongestBackoff: delay, Journal: true, LocalJournal: true}
+		declared := fate.Declared{LongestBackoff: delay, Journal: true}
 		choice := fate.ChooseRoute(policy, []core.Capabilities{source}, declared)
 		policy.Local = choice.NoNacks
 		var retry fate.Route

@@ -216,7 +216,7 @@ func (e *explainer) row(result namedOutcome, class attemptClass) core.Row {
 		Ends:    EndingOf(path, len(path), core.PartyNobody, &c),
 		Steps:   crashEffectsByStep(path, &c, names),
 	}
-	if e.declared.BatchJournal && path.has(ActStore) && path.has(ActPublish) {
+	if e.declared.Journal && path.has(ActStore) && path.has(ActPublish) {
 		r.Notes = append(r.Notes, "the copy is published from the journal in the background, so later steps do not wait for it")
 	}
 	if e.retry.Returns && makesCopy(path) && path.has(ActForgetLater) {
@@ -297,8 +297,8 @@ func (e *explainer) failures(plan *Plan, path Path, names Names) []core.RowFailu
 		if len(failedPath) == i+1 {
 			then = "no further steps"
 		}
-		if e.declared.BatchJournal {
-			then = describeBatchJournalFallback(failedPath, i, then)
+		if e.declared.Journal {
+			then = describeJournalFallback(failedPath, i, then)
 		}
 		out = append(out, core.RowFailure{If: failedPath[i : i+1].Text(names), Then: then})
 	}

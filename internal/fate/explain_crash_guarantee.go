@@ -27,7 +27,7 @@ func (e *explainer) guarantees() []core.Guarantee {
 		// published before the original is acked.
 		c, plan, _ := e.decide(namedOutcome{outcome: core.Outcome{Kind: core.OutcomeAck}}, attemptClass{})
 		c.Retry = *pub.to
-		retried := e.source.Ack != core.AckNone || e.declared.BatchJournal && !e.policy.Empty()
+		retried := e.source.Ack != core.AckNone || e.declared.Journal && !e.policy.Empty()
 		path := append(Path{{Step: Step{Do: ActPublish, To: TargetRetry, Again: retried}}}, plan.successPath()...)
 		r.add(core.StageInFlight, path, 0, &c)
 		for i := range path {

@@ -28,7 +28,7 @@ func TestExplainSaysWherePublishesWaitInAnOutage(t *testing.T) {
 			source := core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect, MaxHold: tt.ackTimeout}
 			declared := fate.Declared{
 				Forward: fate.Route{To: core.Destination{Name: "next"}, State: fate.RouteOpen},
-				Journal: tt.journal, BatchJournal: tt.journal, DropsOverflow: tt.drops,
+				Journal: tt.journal, DropsOverflow: tt.drops,
 			}
 			table := fate.Explain(fate.Policy{}, []core.Capabilities{source}, fate.Route{}, fate.Route{}, declared)
 			if got := table.Profiles[0].Overview.Outage; !strings.Contains(got, tt.want) {

@@ -29,7 +29,7 @@ func (e *explainer) describeCopyRisks() string {
 	// also reports a missing journal.
 	const text = "They multiply if several services fail one message; use retry: local or LocalRetries."
 	longest := e.longestRetryPlan()
-	switch stored := e.declared.BatchJournal && longest.successPath().has(ActPublishLater); {
+	switch stored := longest.successPath().has(ActPublishLater); {
 	case !to.Drops, !e.declared.Journal, stored && to.Returns && e.policy.Backoff:
 		return text
 	case stored && to.Returns:

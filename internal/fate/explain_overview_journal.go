@@ -16,15 +16,11 @@ func (e *explainer) describeJournal() string {
 	if !e.declared.Journal || !makesCopy(path) && !e.policy.DeadLetter {
 		return ""
 	}
-	waiting := "Retries also wait in memory, up to the waiting limits. Shutdown leaves them in the journal. "
-	failures := "Copies that cannot be published are parked and not tried again."
-	if e.declared.BatchJournal {
-		waiting = "Retries wait on disk, with no memory limit, and do not delay shutdown. "
-		if e.retry.Returns {
-			waiting = "Retries stay on disk until they are handled, and do not delay shutdown. "
-		}
-		failures = "Failed publishes are parked and tried again. If the journal fails, messages wait unacked."
+	waiting := "Retries wait on disk, with no memory limit, and do not delay shutdown. "
+	if e.retry.Returns {
+		waiting = "Retries stay on disk until they are handled, and do not delay shutdown. "
 	}
+	failures := "Failed publishes are parked and tried again. If the journal fails, messages wait unacked."
 	if e.dead.Store {
 		if !makesCopy(path) {
 			failures = "If the journal fails, messages wait unacked."
@@ -48,10 +44,10 @@ func (e *explainer) describeShutdownWithoutJournal() string {
 	}
 }
 
-// describeBatchJournalFallback describes what happens after step i of path fails. The
+// describeJournalFallback describes what happens after step i of path fails. The
 // argument remainingSteps describes the plan's own fallback. The result adds the
-// recovery that the host performs if its journal is a host.BatchJournal.
-func describeBatchJournalFallback(path Path, i int, remainingSteps string) string {
+// recovery that the host performs if it has a journal.
+func describeJournalFallback(path Path, i int, remainingSteps string) string {
 	switch failed, rest := path[i].Step.Do, path[i+1:]; {
 	case failed == ActStore:
 		return "stay unacked and try again; during shutdown: " + remainingSteps

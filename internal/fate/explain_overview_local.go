@@ -52,9 +52,6 @@ func (e *explainer) describeLocalJournal() string {
 	if e.source.Unsettled == core.UnsettledLost {
 		text += " Shutdown waits for them, and loses them at the drain limit."
 	}
-	if e.declared.Journal {
-		return "This journal cannot store local retries. " + text
-	}
 	return "None. " + text + " Add one with journal: {path: FILE}, or journal.Open and WithJournal."
 }
 

@@ -104,7 +104,7 @@ func TestCrashGuarantees(t *testing.T) {
 		{"loopback", noAcks, memory, false, core.PartyHost, "in-flight retry-waiting retry-sent", "", "In-flight messages are LOST."},
 		{"loopback, journal", noAcks, memory, true, core.PartyHost, "in-flight", "retry-sent", "Retries can be duplicated."},
 		{"no acks, target crash", noAcks, stored, false, core.PartyTargetPlugin, "in-flight retry-sent dead-letter output", "", "In-flight messages are LOST."},
-		{"no acks, journal, target crash", noAcks, memory, true, core.PartyTargetPlugin, "in-flight output", "retry-sent dead-letter", "In-flight messages are LOST."},
+		{"no acks, journal, target crash", noAcks, memory, true, core.PartyTargetPlugin, "in-flight", "retry-sent dead-letter output", "In-flight messages are LOST."},
 		{"native nacks", queue, stored, false, core.PartyHost, "", "in-flight dead-letter output", "Waiting retries survive."},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -144,8 +144,7 @@ func TestExplainSaysWhereRetriesWait(t *testing.T) {
 		{"no journal", fate.Declared{}, core.RetainTransport, "publishes them early at the drain limit. Add one with journal: {path: FILE}", false},
 		{"no journal, loopback", fate.Declared{}, core.RetainProcess, "Shutdown loses waiting retries", false},
 		{"no journal, broadcast", fate.Declared{}, core.RetainNothing, "loses them at the drain limit", false},
-		{"plain journal", fate.Declared{Journal: true}, core.RetainTransport, "parked and not tried again", true},
-		{"batch journal", fate.Declared{Journal: true, BatchJournal: true}, core.RetainTransport, "parked and tried again", true},
+		{"journal", fate.Declared{Journal: true}, core.RetainTransport, "parked and tried again", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			to := open

@@ -56,7 +56,7 @@ var goldenCases = []struct {
 		[]core.Capabilities{outcometable.Kinds()["M"], {Address: "own"}},
 		fate.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: fate.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		fate.Route{},
-		fate.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
+		fate.Declared{Floor: time.Second, Journal: true},
 	},
 	{
 		"log", fate.Policy{RetryTo: true},
@@ -108,12 +108,12 @@ var goldenCases = []struct {
 		[]core.Capabilities{outcometable.Kinds()["M"]},
 		fate.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: fate.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing(), Drops: true, Returns: true},
 		fate.Route{},
-		fate.Declared{Cap: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true},
+		fate.Declared{Cap: true, LongestBackoff: time.Minute, Journal: true},
 	},
 	{
 		"local-stored", fate.Policy{MaxAttempts: 3, DeadLetter: true, Backoff: true, Local: true},
 		[]core.Capabilities{outcometable.Kinds()["C"]}, localStored, deadStore,
-		fate.Declared{Cap: true, DeadLetter: true, LongestBackoff: time.Minute, Journal: true, BatchJournal: true, Workers: 4, ByKey: true, KeepOrder: true, HoldKey: true},
+		fate.Declared{Cap: true, DeadLetter: true, LongestBackoff: time.Minute, Journal: true, Workers: 4, ByKey: true, KeepOrder: true, HoldKey: true},
 	},
 	{
 		"local-in-place", fate.Policy{MaxAttempts: 3, Backoff: true, Local: true},
@@ -124,7 +124,7 @@ var goldenCases = []struct {
 		"local-chosen", fate.Policy{},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal}},
 		localStored, fate.Route{},
-		fate.Declared{Floor: time.Second, Journal: true, BatchJournal: true},
+		fate.Declared{Floor: time.Second, Journal: true},
 	},
 }
 

@@ -23,7 +23,7 @@ func (e *explainer) ackTimeout() time.Duration {
 // an outage.
 func (e *explainer) waitFor(c Failure) Fate {
 	d := e.declared
-	rules := Rules{MaxSnoozes: d.Snooze.Times, MaxSnoozeTime: math.MaxInt64, PublishTimeout: math.MaxInt64, Journal: d.BatchJournal}
+	rules := Rules{MaxSnoozes: d.Snooze.Times, MaxSnoozeTime: math.MaxInt64, PublishTimeout: math.MaxInt64, Journal: d.Journal}
 	source := Source{Redelivers: e.source.Unsettled != core.UnsettledLost, DropsOverflow: d.DropsOverflow, AckTimeout: e.ackTimeout()}
 	return Decide(&rules, &source, &c)
 }

@@ -12,7 +12,7 @@ type Rules struct {
 	MaxSnoozes     int
 	MaxSnoozeTime  time.Duration
 	PublishTimeout time.Duration
-	Journal        bool // a journal keeps local retries
+	Journal        bool // a journal is configured
 	LocalRetries   bool // the host, not the source, counts attempts and decides when to give up
 	RetriesInPlace bool // a message stays unacked between its attempts
 }

@@ -61,7 +61,7 @@ func TestLocalRetryGuarantees(t *testing.T) {
 	for _, source := range validSets() {
 		for _, route := range []fate.Route{localStored, localInPlace} {
 			table := fate.Explain(fate.Policy{MaxAttempts: 3, Backoff: true, Local: true}, []core.Capabilities{source}, route, fate.Route{},
-				fate.Declared{LongestBackoff: time.Second, Journal: route.Store, BatchJournal: route.Store})
+				fate.Declared{LongestBackoff: time.Second, Journal: route.Store})
 			waits := 0
 			for _, g := range table.Profiles[0].Guarantees {
 				if g.Stage != core.StageRetryWaiting || g.Crash != core.PartyHost {
@@ -81,7 +81,7 @@ func TestLocalRetryGuarantees(t *testing.T) {
 
 func TestExplainDistinguishesStoredRetriesFromDeadLetters(t *testing.T) {
 	table := fate.Explain(fate.Policy{MaxAttempts: 3, Local: true}, []core.Capabilities{outcometable.Kinds()["M"]}, localStored, fate.Route{},
-		fate.Declared{Journal: true, BatchJournal: true})
+		fate.Declared{Journal: true})
 	if got := table.Summary(); !strings.Contains(got, "store in the journal, ack, run again") || strings.Contains(got, "dead letter") {
 		t.Errorf("got:\n%s", got)
 	}
@@ -112,7 +112,7 @@ func TestExplainNamesTheRisksOfCopies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			table := fate.Explain(tt.p, []core.Capabilities{outcometable.Kinds()["M"]}, tt.retry, fate.Route{},
-				fate.Declared{LongestBackoff: time.Second, Journal: tt.journal, BatchJournal: tt.journal})
+				fate.Declared{LongestBackoff: time.Second, Journal: tt.journal})
 			text := table.Profiles[0].Overview.Copies
 			var got []string
 			for _, words := range []string{multiply, drops, limited, undelayed} {

@@ -142,7 +142,7 @@ func whyNoCopies(p *Policy, profiles []core.Capabilities, d *Declared) string {
 	case d.SharedJournal && slices.ContainsFunc(profiles, lacksCount):
 		// A copy could be stranded in the broker session of a replica that never returns.
 		return "replicas share the journal"
-	case !d.LocalJournal:
+	case !d.Journal:
 		return ""
 	case d.Reply.State != RouteNone:
 		return "" // the requester has usually stopped waiting by the time a stored retry runs

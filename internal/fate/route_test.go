@@ -22,7 +22,7 @@ func TestWhenRetriesAreLocal(t *testing.T) {
 	capped, discards, addressed, fansOut := counts, counts, acks, acks
 	capped.MaxDelay, discards.MaxDeliveries, addressed.Address, fansOut.FansOut = time.Hour, 20, "own", true
 	limit, redirected := fate.Policy{MaxAttempts: 3}, fate.Policy{MaxAttempts: 3, RetryTo: true}
-	service, journal := fate.Declared{PreferLocal: true}, fate.Declared{LocalJournal: true}
+	service, journal := fate.Declared{PreferLocal: true}, fate.Declared{Journal: true}
 
 	requested := fate.Choice{Kind: core.RetryLocal, NoCopies: true, NoNacks: true, Requested: true}
 	always := fate.Choice{Kind: core.RetryLocal, NoCopies: true, NoNacks: true}
@@ -51,7 +51,7 @@ func TestWhenRetriesAreLocal(t *testing.T) {
 		"journal, no address":           {limit, sets{nacks}, journal, forCopies, "no address"},
 		"journal, no address, no limit": {fate.Policy{}, sets{nacks}, journal, fate.Choice{Kind: core.RetryNack, NoCopies: true}, "can requeue"},
 		"journal, no address, replies": {
-			limit, sets{acks}, fate.Declared{LocalJournal: true, Reply: open}, fate.Choice{Kind: core.RetryNone}, "copies cannot be used",
+			limit, sets{acks}, fate.Declared{Journal: true, Reply: open}, fate.Choice{Kind: core.RetryNone}, "copies cannot be used",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestPlansTakeTheChosenRoute(t *testing.T) {
 		source := rapid.SampledFrom(sets).Draw(t, "source")
 		source.FansOut, source.Address = draw("fans out"), "own"
 		p := rapid.SampledFrom(policies).Draw(t, "policy")
-		d := fate.Declared{PreferLocal: draw("service"), SharedJournal: draw("shared"), LocalJournal: draw("journal")}
+		d := fate.Declared{PreferLocal: draw("service"), SharedJournal: draw("shared"), Journal: draw("journal")}
 		if p.Backoff {
 			d.LongestBackoff = rapid.SampledFrom([]time.Duration{time.Second, time.Minute}).Draw(t, "backoff")
 		}

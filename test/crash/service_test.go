@@ -45,7 +45,7 @@ const workers = 4
 type mode struct {
 	Name         string
 	NoJournal    bool
-	BasicJournal bool // the journal implements only host.BatchJournal, as a third party's might
+	BasicJournal bool // the journal implements only host.Journal, as a third party's might
 	Local        bool
 	Ordered      bool
 	StoreDead    bool // store dead letters in the journal instead of a file
@@ -95,7 +95,7 @@ func (s *service) newHost(j *journal.Journal, k *killer, log slog.Handler) *host
 		host.WithRestartBackoff(time.Millisecond, 20*time.Millisecond), host.WithBreaker(10*killsPerRound, time.Minute))
 	switch {
 	case s.Mode.BasicJournal:
-		opts = append(opts, host.WithJournal(struct{ host.BatchJournal }{killingJournal{j, k}}))
+		opts = append(opts, host.WithJournal(struct{ host.Journal }{killingJournal{j, k}}))
 	case !s.Mode.NoJournal:
 		opts = append(opts, host.WithJournal(killingJournal{j, k}))
 	}

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // brittle is an error whose Error method panics if the pointer is nil or the text is empty.
@@ -90,29 +93,39 @@ func TestJournalPanicIsTreatedAsAnError(t *testing.T) {
 		"error": func() error { return (*brittle)(nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			j := &faultyJournal{Journal: rig.NewJournal().Open(), fail: fail}
 			onBroker(t, func(_ *host.Host, in *host.Endpoint) {
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error { return errors.New("no") },
-					host.MaxAttempts(2), host.Backoff(host.Constant(time.Second)), host.DeadLetterTo(in.To("dead")))
-			}, func(b *hosttest.Broker, s *hosttest.Service) {
+					host.LocalRetries(), host.MaxAttempts(2), host.Backoff(host.Constant(time.Second)), host.StoreDeadLetters())
+			}, func(b *hosttest.Broker, _ *hosttest.Service) {
 				b.Deliver("orders", hosttest.Text("x"))
-				s.Wait()
-				if got := len(b.Published("dead")); got != 1 {
-					t.Errorf("%d dead letters, want 1 after the last attempt", got)
+				time.Sleep(time.Minute)
+				if got := b.Verdicts("orders"); len(got) != 0 {
+					t.Errorf("got %v while the journal fails, want no verdict", got)
 				}
-			}, host.WithJournal(faultyJournal{fail}))
+				j.healed.Store(true)
+				time.Sleep(time.Minute)
+				if got := b.Verdicts("orders"); len(got) != 1 {
+					t.Errorf("got %v after the journal has recovered, want an ack", got)
+				}
+			}, host.WithJournal(j))
 		})
 	}
 }
 
-// faultyJournal calls fail on every write.
-type faultyJournal struct{ fail func() error }
-
-func (j faultyJournal) Store(context.Context, host.Copy, time.Duration) (string, error) {
-	return "", j.fail()
+// faultyJournal calls fail on every write of local retries, until healed is set.
+type faultyJournal struct {
+	host.Journal
+	fail   func() error
+	healed atomic.Bool
 }
-func (j faultyJournal) Forget(context.Context, string) error                  { return j.fail() }
-func (j faultyJournal) Park(context.Context, host.Copy, string, string) error { return j.fail() }
-func (j faultyJournal) Due(context.Context, int) ([]host.Row, error)          { return nil, nil }
+
+func (j *faultyJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	if !j.healed.Load() {
+		return j.fail()
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
 
 // A panic or Goexit in an OnNotAcked callback does not change the verdict, whether the handler or
 // the forward failed.

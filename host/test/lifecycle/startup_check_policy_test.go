@@ -173,18 +173,13 @@ func TestDroppedUndecodableMessageNamesTheOptionThatKeepsIt(t *testing.T) {
 }
 
 func TestExplainDescribesAJournalWithoutCallingIt(t *testing.T) {
-	for want, j := range map[string]host.Journal{ // both embed a nil interface, so any call would panic
-		"Retries wait on disk":        struct{ host.BatchJournal }{},
-		"Retries also wait in memory": struct{ host.Journal }{},
-	} {
-		s := rig.NewService(host.WithJournal(j))
-		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.Backoff(host.Constant(time.Hour)))
-		tables, err := s.Explain(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := tables[0].Summary(); !strings.Contains(got, want) {
-			t.Errorf("got %s, want it to contain %q", got, want)
-		}
+	s := rig.NewService(host.WithJournal(struct{ host.Journal }{})) // any call would panic
+	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.Backoff(host.Constant(time.Hour)))
+	tables, err := s.Explain(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := tables[0].Summary(), "Retries wait on disk"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want it to contain %q", got, want)
 	}
 }

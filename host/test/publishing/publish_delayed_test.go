@@ -22,36 +22,23 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// olderJournal stores neither Copy.DedupID nor Copy.Options.
-type olderJournal struct{ host.Journal }
-
-func (j olderJournal) Store(ctx context.Context, c host.Copy, delay time.Duration) (string, error) {
-	c.DedupID, c.Options = "", nil
-	return j.Journal.Store(ctx, c, delay)
+type priorityOptions struct {
+	Priority int `json:"priority"`
 }
 
 func TestDelayedPublishesArriveOnTimeWithTheirOptions(t *testing.T) {
-	type options struct {
-		Priority int `json:"priority"`
-	}
-	for _, c := range []struct{ batch, crash bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
-		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+	for _, crash := range []bool{true, false} {
+		t.Run(fmt.Sprint("crash=", crash), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk, sqlite := rig.NewJournal(), rig.NewBreakableJournal(t)
-				withJournal := func() host.Option {
-					if c.batch {
-						return host.WithJournal(sqlite)
-					}
-					return host.WithJournal(olderJournal{disk.Open()})
-				}
+				j := rig.OpenSQLite(t)
 				q, began, sent := rig.NewQueues(), time.Now(), make(chan string, 8)
-				q.Messages, q.Publishing.Dedups = pluginapi.SchemaOf[options](), true
+				q.Messages, q.Publishing.Dedups = pluginapi.SchemaOf[priorityOptions](), true
 				q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 					sent <- fmt.Sprintf("%v %s %s %v %q", time.Since(began).Truncate(time.Second), m.DedupID, m.Options.JSON(), m.DeliverAfter, m.Carry)
 					return nil
 				}
-				send := []host.SendOption{host.WithDelay(time.Minute), host.WithDedupID("id"), host.WithOptions(options{7})}
-				s, p := rig.ServeDelaying(t, q, send, withJournal())
+				send := []host.SendOption{host.WithDelay(time.Minute), host.WithDedupID("id"), host.WithOptions(priorityOptions{7})}
+				s, p := rig.ServeDelaying(t, q, send, host.WithJournal(j))
 				if _, err := p.Publish(t.Context(), []byte("sync"), send...); err != nil {
 					t.Fatal(err)
 				}
@@ -66,10 +53,10 @@ func TestDelayedPublishesArriveOnTimeWithTheirOptions(t *testing.T) {
 				clear(buffer)
 				q.Put("orders", "handler")
 				waittest.Until(t, "the order is acked", func() bool { return len(q.Left("orders")) == 0 })
-				if c.crash {
+				if crash {
 					s.Abort()
 					_ = s.Result(t)
-					s, _ = rig.ServeDelaying(t, q, nil, withJournal())
+					s, _ = rig.ServeDelaying(t, q, nil, host.WithJournal(j))
 				}
 				for range 3 {
 					if got, want := waittest.Receive(t, sent), `1m0s id {"priority":7} 0s ""`; got != want {
@@ -154,14 +141,28 @@ func TestShutdownFailsUnstoredDelayedPublishes(t *testing.T) {
 	}
 }
 
-func TestWaitingLimitsBoundDelayedPublishesInAPlainJournal(t *testing.T) {
-	_, p := rig.ServeDelaying(t, rig.NewQueues(), nil, host.WithJournal(rig.NewJournal().Open()), host.WithWaitingLimits(1, 1<<20))
-	if _, err := p.Publish(t.Context(), nil, host.WithDelay(time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := p.Publish(t.Context(), nil, host.WithDelay(time.Hour)); faultCode(t, err) != core.FaultExhausted {
-		t.Errorf("got %v, want a refusal", err)
-	}
+// Some stored publishes have their deduplication ID and options as JSON in Carry.
+func TestStoredPublishWithOptionsInItsCarry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := rig.OpenSQLite(t)
+		c := host.Copy{
+			To: rig.Dest("in", "later"), Message: core.Message{Name: "later"}, Endpoint: "in", Purpose: pluginapi.PurposeApplication,
+			Carry: []byte(`{"dedup_id":"id","options":"eyJwcmlvcml0eSI6N30="}`),
+		}
+		if _, err := j.Write(t.Context(), host.JournalBatch{Add: []host.JournalEntry{{Copy: c, Due: time.Now()}}}); err != nil {
+			t.Fatal(err)
+		}
+		q, sent := rig.NewQueues(), make(chan string, 1)
+		q.Messages, q.Publishing.Dedups = pluginapi.SchemaOf[priorityOptions](), true
+		q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			sent <- fmt.Sprintf("%s %s %q", m.DedupID, m.Options.JSON(), m.Carry)
+			return nil
+		}
+		rig.ServeDelaying(t, q, nil, host.WithJournal(j))
+		if got, want := waittest.Receive(t, sent), `id {"priority":7} ""`; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
 }
 
 func TestDelayedPublishMayHaveBeenStoredIfItsReplyIsLostAtShutdown(t *testing.T) {

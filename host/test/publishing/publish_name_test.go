@@ -49,15 +49,9 @@ func TestWithNameChoosesTheDestinationOfOneMessage(t *testing.T) {
 }
 
 func TestDelayedPublishesUseTheCapabilitiesOfTheirOwnName(t *testing.T) {
-	for _, c := range []struct{ batch, crash bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+	for _, crash := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			q, disk, sqlite := rig.NewQueues(), rig.NewJournal(), rig.NewBreakableJournal(t)
-			withJournal := func() host.Option {
-				if c.batch {
-					return host.WithJournal(sqlite)
-				}
-				return host.WithJournal(disk.Open())
-			}
+			q, j := rig.NewQueues(), rig.OpenSQLite(t)
 			undelayed := q.Publishing
 			q.Publishing.MaxDelay = time.Hour
 			q.Targets = func(to pluginapi.Target) *pluginapi.TargetReport {
@@ -67,23 +61,23 @@ func TestDelayedPublishesUseTheCapabilitiesOfTheirOwnName(t *testing.T) {
 				}[to.Name]
 			}
 			delay := host.WithDelay(time.Minute)
-			s, p := rig.ServeDelaying(t, q, []host.SendOption{delay, host.WithName("stored")}, withJournal())
+			s, p := rig.ServeDelaying(t, q, []host.SendOption{delay, host.WithName("stored")}, host.WithJournal(j))
 			for _, name := range []string{"native", "stored", "invalid"} {
 				if _, err := p.Publish(t.Context(), []byte("direct"), delay, host.WithName(name)); (err != nil) != (name == "invalid") {
-					t.Errorf("%+v, %s: got %v", c, name, err)
+					t.Errorf("crash %v, %s: got %v", crash, name, err)
 				}
 			}
 			q.Put("orders", "handler")
 			waittest.Until(t, "the order is acked", func() bool { return len(q.Left("orders")) == 0 })
-			if c.crash {
+			if crash {
 				s.Abort()
 				_ = s.Result(t)
-				rig.ServeDelaying(t, q, nil, withJournal())
+				rig.ServeDelaying(t, q, nil, host.WithJournal(j))
 			}
 			for _, want := range []string{"[direct] []", "[direct] [direct handler]"} {
 				time.Sleep(50 * time.Second)
 				if got := fmt.Sprint(q.Left("native"), q.Left("stored")); got != want {
-					t.Errorf("%+v: got %s, want %s", c, got, want)
+					t.Errorf("crash %v: got %s, want %s", crash, got, want)
 				}
 			}
 		})

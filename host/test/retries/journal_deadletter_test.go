@@ -212,10 +212,10 @@ func TestRetentionLogsWhatItDeletes(t *testing.T) {
 	})
 }
 
-func TestStoreDeadLettersNeedsAJournalWithAStore(t *testing.T) {
-	s := rig.NewService(host.WithJournal(struct{ host.BatchJournal }{}))
+func TestStoreDeadLettersNeedsAJournal(t *testing.T) {
+	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.StoreDeadLetters())
-	if err := rig.StartError(t, s); !strings.Contains(err.Error(), "needs a journal with a dead-letter store") {
+	if err := rig.StartError(t, s); !strings.Contains(err.Error(), "needs a journal") {
 		t.Error(err)
 	}
 }

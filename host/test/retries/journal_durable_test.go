@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-func storedRows(t *testing.T, j host.BatchJournal) (n int) {
+func storedRows(t *testing.T, j host.Journal) (n int) {
 	t.Helper()
 	stats, err := j.Stats(t.Context())
 	if err != nil {
@@ -80,20 +80,20 @@ func TestFullWaitingLimitsAreReported(t *testing.T) {
 	})
 }
 
-func TestFailingPlainJournalMakesTheHostUnready(t *testing.T) {
+func TestFailingJournalMakesTheHostUnready(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, d := rig.NewQueues(), rig.NewJournal()
-		d.Broken = true
+		q, j := rig.NewQueues(), rig.NewBreakableJournal(t)
+		j.Broken.Store(true)
 		q.Put("orders", "one")
-		s := journalRun(t, q, d, time.Hour)
+		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
 		if h := s.Health(); h.Ready || !strings.Contains(h.Reason, rig.ErrBroken.Error()) || len(q.Verdicts("orders")) > 0 {
 			t.Errorf("verdicts %v, health %+v", q.Verdicts("orders"), h)
 		}
 		if got := s.Log.Lines("level=ERROR", "code=L-JOURNAL"); len(got) != 1 {
 			t.Errorf("got %q, want one error", got)
 		}
-		d.Broken = false
-		q.Put("orders", "two")
+		j.Broken.Store(false)
+		time.Sleep(time.Second) // the failed write is tried again
 		synctest.Wait()
 		if !s.Health().Ready {
 			t.Error("not ready after a successful write")
@@ -120,7 +120,7 @@ func TestForeignJournalHeaderDeletesNoRow(t *testing.T) {
 		s.Launch(t)
 		synctest.Wait()
 		// Forge the header twice: with the row's ID on the right queue, and with the real token on the wrong queue.
-		for name, value := range map[string]string{"orders": strconv.Itoa(d.Next), "other": q.Took("orders")[1].Headers.Value(core.JournalHeader)} {
+		for name, value := range map[string]string{"orders": d.Contents().Copies[0].ID, "other": q.Took("orders")[1].Headers.Value(core.JournalHeader)} {
 			q.Take(core.Message{Name: name, Payload: []byte("foreign"), Headers: core.Headers{{Name: core.JournalHeader, Value: []byte(value)}}}, nil)
 		}
 		synctest.Wait()
@@ -252,7 +252,8 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 func TestFiniteRunWaitsForStoredRetriesButNotForOrphans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)
-		if _, err := j.Store(t.Context(), host.Copy{To: rig.Dest("removed", "orders"), Subscription: "orders"}, 0); err != nil {
+		orphan := host.JournalEntry{Copy: host.Copy{To: rig.Dest("removed", "orders"), Subscription: "orders"}, Due: time.Now()}
+		if _, err := j.Write(t.Context(), host.JournalBatch{Add: []host.JournalEntry{orphan}}); err != nil {
 			t.Fatal(err)
 		}
 		q.Put("orders", "one")
@@ -269,7 +270,7 @@ func TestFiniteRunWaitsForStoredRetriesButNotForOrphans(t *testing.T) {
 
 // failingJournal refuses writes until a given time.
 type failingJournal struct {
-	host.BatchJournal
+	host.Journal
 	until time.Time
 	added atomic.Int64
 }
@@ -279,12 +280,12 @@ func (j *failingJournal) Write(ctx context.Context, b host.JournalBatch) ([]stri
 		return nil, rig.ErrBroken
 	}
 	j.added.Add(int64(len(b.Add)))
-	return j.BatchJournal.Write(ctx, b)
+	return j.Journal.Write(ctx, b)
 }
 
 func TestRedeliveriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, j := rig.NewQueues(), &failingJournal{BatchJournal: rig.OpenSQLite(t), until: time.Now().Add(30 * time.Second)}
+		q, j := rig.NewQueues(), &failingJournal{Journal: rig.OpenSQLite(t), until: time.Now().Add(30 * time.Second)}
 		q.Put("orders", "one")
 		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
 		for range 2 {
@@ -368,7 +369,7 @@ func TestInconclusiveForwardIsRetriedWithAJournal(t *testing.T) {
 
 func TestShutdownWithAFailingJournalAcksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, j := rig.NewQueues(), &failingJournal{BatchJournal: rig.OpenSQLite(t), until: time.Now().Add(time.Hour)}
+		q, j := rig.NewQueues(), &failingJournal{Journal: rig.OpenSQLite(t), until: time.Now().Add(time.Hour)}
 		q.Source = core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnResume, Address: "own"}
 		q.Published = rig.RefuseFor("orders")
 		q.Put("orders", "one")

@@ -44,9 +44,6 @@ func TestJournalDeletesARetryOnceItsCopyIsConfirmed(t *testing.T) {
 		if rows := d.Rows(); len(rows) != 0 {
 			t.Errorf("the journal still holds %v", rows)
 		}
-		if diff := cmp.Diff([]string{"store one", "forget one"}, d.Log()); diff != "" {
-			t.Errorf("calls (-want +got):\n%s", diff)
-		}
 		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.Verdicts("orders")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
@@ -137,7 +134,7 @@ func TestJournalParksWhatCannotBePublished(t *testing.T) {
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(in.To("dead")))
 		s.Launch(t)
-		time.Sleep(time.Minute)
+		time.Sleep(11 * time.Second) // past the publish limit, but before the parked copy is tried again
 		if diff := cmp.Diff([]string{"one to dead@in"}, d.ParkedRows()); diff != "" {
 			t.Errorf("parked (-want +got):\n%s", diff)
 		}

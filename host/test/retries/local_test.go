@@ -313,14 +313,14 @@ func TestRetriesOfAnUnknownSubscriptionAreKept(t *testing.T) {
 	})
 }
 
-func TestJournalWithoutTheLocalInterfaceRetriesInPlace(t *testing.T) {
+func TestJournalWithOnlyTheRequiredMethodsStoresLocalRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
-		r.Wrap = struct{ host.BatchJournal }{r.Store.J}
+		r.Wrap = struct{ host.Journal }{r.Store.J}
 		r.Start(rig.FailsAsNamed, host.LocalRetries(), rig.Every(time.Minute))
 		r.Send("a!1")
-		r.Expect("1 0", len(r.After(time.Second)), r.Acked())
-		r.Expect("1 1", len(r.After(time.Minute)), r.Acked())
+		r.Expect("1 1 1", len(r.After(time.Second)), r.Acked(), r.Health().Waiting)
+		r.Expect("1 1 0", len(r.After(time.Minute)), r.Acked(), r.Health().Waiting)
 	})
 }
 

@@ -10,8 +10,6 @@ import (
 	"regexp"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -59,15 +57,4 @@ func (c Config) Unopened() host.Option {
 }
 
 // unopenedJournal stands in for a SQLite journal.
-type unopenedJournal struct {
-	host.BatchJournal
-	unopenedStore
-	unopenedLocalStore
-}
-
-// These aliases rename the embedded fields. A field named Store would hide the
-// journal's Store method.
-type (
-	unopenedStore      = dlq.Store
-	unopenedLocalStore = localretry.Store
-)
+type unopenedJournal struct{ host.Journal }

@@ -67,14 +67,9 @@ type shop struct {
 	service   *servicetest.Service
 	orders    *host.Subscription
 	publisher *host.Publisher[[]byte]
-	journal   shopJournal
+	journal   host.Journal
 	admin     journal.Inspector
 	stop      func()
-}
-
-type shopJournal interface {
-	host.BatchJournal
-	localretry.Store
 }
 
 type deployment struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/journaltype"
@@ -19,10 +20,8 @@ import (
 // Builtin is what a host needs of the SQLite, the PostgreSQL and the in-memory journal. Each of them
 // is a [Single] or a [Replicated], and so is a user's type that embeds one.
 type Builtin interface {
-	journaltype.BatchJournal
-	dlq.Store
+	journaltype.Journal
 	dlq.Counter
-	localretry.Store
 	Schedule() schedule.Store
 }
 
@@ -44,13 +43,13 @@ type Recorder interface {
 	Sources() sources.Store
 }
 
-// Parts are the optional interfaces of a journal. Those that it does not implement are nil.
+// Parts are the interfaces of a journal. The optional ones that it does not implement are nil.
 type Parts struct {
-	Plain   journaltype.Journal
-	Batches journaltype.BatchJournal
+	Batches copies.Journal
 	Letters dlq.Store
-	Counter dlq.Counter
 	Local   localretry.Store
+
+	Counter dlq.Counter // optional
 
 	// Only built-in journals have the remaining parts.
 	Named        schedule.Store
@@ -63,11 +62,8 @@ type Parts struct {
 
 // PartsOf finds out what a built-in or a third party's journal can do.
 func PartsOf(j journaltype.Journal) Parts {
-	p := Parts{Plain: j}
-	p.Batches, _ = j.(journaltype.BatchJournal)
-	p.Letters, _ = j.(dlq.Store)
+	p := Parts{Batches: j, Letters: j, Local: j}
 	p.Counter, _ = j.(dlq.Counter)
-	p.Local, _ = j.(localretry.Store)
 	p.Recorder, _ = j.(Recorder)
 	switch j := j.(type) {
 	case Replicated:
@@ -83,7 +79,7 @@ func PartsOf(j journaltype.Journal) Parts {
 // Tx is the host.Tx of a built-in journal. Each change of a named message locks its name until the
 // transaction ends.
 type Tx interface {
-	Outbox
+	journaltype.Tx
 	shared.Clock
 	// Schedule stores a message under its name, replacing any other with that name.
 	Schedule(ctx context.Context, m *stored.Outgoing) error
@@ -91,13 +87,8 @@ type Tx interface {
 	CancelScheduled(ctx context.Context, name string) (bool, error)
 }
 
-// Outbox has the same method as host.Tx.
-type Outbox interface {
-	Enqueue(ctx context.Context, c journaltype.Copy, delay time.Duration) error
-}
-
 // TxOf adapts a built-in or a third party's transaction.
-func TxOf(tx Outbox) Tx {
+func TxOf(tx journaltype.Tx) Tx {
 	if builtin, ok := tx.(Tx); ok {
 		return builtin
 	}
@@ -107,7 +98,7 @@ func TxOf(tx Outbox) Tx {
 var errNamelessTx = errors.New("the transaction cannot schedule or cancel by name; pass one from the journal's Tx or SQLTx")
 
 // namelessTx is a third party's transaction, which cannot schedule or cancel by name.
-type namelessTx struct{ Outbox }
+type namelessTx struct{ journaltype.Tx }
 
 func (namelessTx) ClockLag() time.Duration { return 0 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Journal wraps the optional interfaces of a user's journal. The zero value stands for a host without a
+// Journal wraps the interfaces of a user's journal. The zero value stands for a host without a
 // journal.
 type Journal struct {
 	parts Parts
@@ -22,38 +22,21 @@ type Journal struct {
 
 // NewJournal wraps the parts of j, so that their calls are recorded and their panics become errors.
 func NewJournal(j journaltype.Journal) Journal {
-	c, has := newCalls(), PartsOf(j)
-	p := Parts{Plain: guardedPlain{j}, Counter: has.Counter, PostProblems: has.PostProblems, Recorder: has.Recorder, Mover: has.Mover, Delayed: has.Delayed}
-	if has.Batches != nil {
-		p.Batches = guardedBatches{guardedPlain{j}, has.Batches, c}
+	c, p := newCalls(), PartsOf(j)
+	p.Batches = guardedBatches{j, c}
+	p.Letters = guardedLetters{j, c}
+	p.Local = guardedLocal{j, c}
+	if p.Named != nil {
+		p.Named = watchedSchedule{p.Named, c}
 	}
-	// Dead letters are written in batches, and a local retry can end as a dead letter.
-	if has.Letters != nil && p.Batches != nil {
-		p.Letters = guardedLetters{has.Letters, c}
-	}
-	if has.Local != nil && p.Letters != nil {
-		p.Local = guardedLocal{has.Local, c}
-	}
-	if has.Named != nil {
-		p.Named = watchedSchedule{has.Named, c}
-	}
-	if has.Shared != nil {
-		p.Shared = watchedShared{has.Shared, c}
+	if p.Shared != nil {
+		p.Shared = watchedShared{p.Shared, c}
 	}
 	return Journal{p, c}
 }
 
 // Exists reports whether the host has a journal.
-func (j *Journal) Exists() bool { return j.parts.Plain != nil }
-
-// Offloads reports whether waiting copies stay on disk instead of in memory.
-func (j *Journal) Offloads() bool { return j.parts.Batches != nil }
-
-// StoresDeadLetters reports whether the journal has a dead-letter store.
-func (j *Journal) StoresDeadLetters() bool { return j.parts.Letters != nil }
-
-// StoresLocalRetries reports whether local retries can wait in the journal.
-func (j *Journal) StoresLocalRetries() bool { return j.parts.Local != nil }
+func (j *Journal) Exists() bool { return j.parts.Batches != nil }
 
 // KeepsNames reports whether the journal keeps scheduled messages by name.
 func (j *Journal) KeepsNames() bool { return j.parts.Named != nil }

@@ -6,21 +6,22 @@ import (
 	"context"
 	"slices"
 
+	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// withNamed presents a journal's due named messages as if they were copies, so that a copies.BatchStore
+// withNamed presents a journal's due named messages as if they were copies, so that a copies.Store
 // claims both kinds within the same limits, earliest first.
 type withNamed struct {
-	journaltype.BatchJournal
+	copies.Journal
 	watch *schedule.Watch
 	// namedFirst has the endpoints whose earliest message is a named one, as of the latest Stats.
 	namedFirst map[string]bool
 }
 
 func (w *withNamed) Stats(ctx context.Context) ([]journaltype.JournalStats, error) {
-	all, err := w.BatchJournal.Stats(ctx)
+	all, err := w.Journal.Stats(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -41,11 +42,11 @@ func (w *withNamed) Stats(ctx context.Context) ([]journaltype.JournalStats, erro
 
 func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
 	if !w.namedFirst[c.Endpoint] {
-		return w.BatchJournal.Claim(ctx, c)
+		return w.Journal.Claim(ctx, c)
 	}
 	claimed, err := w.watch.Claim(ctx, c)
 	if err != nil || len(claimed) == 0 { // still claim copies after an error, which stall detection reports
-		return w.BatchJournal.Claim(ctx, c)
+		return w.Journal.Claim(ctx, c)
 	}
 	for i := range claimed {
 		claimed[i].Copy.Endpoint = c.Endpoint // only the log uses this field

@@ -15,7 +15,7 @@ import (
 // Sample returns the work that waits for the journal.
 func (r *Runtime) Sample() (waits []stall.Wait) {
 	j := &r.o.Journal
-	if !j.Offloads() { // a plain journal keeps its last error until the next write, even if nothing waits
+	if !j.Exists() {
 		return nil
 	}
 	for _, c := range j.calls.all {

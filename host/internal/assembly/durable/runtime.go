@@ -91,7 +91,7 @@ type Runtime struct {
 
 	copies *copies.Scheduler
 	limits *ratelimit.Limits
-	// A component is nil if the journal cannot support it, and the replayer also before Start.
+	// A component is nil without a journal that supports it, and the replayer also before Start.
 	// The methods of a nil component do nothing.
 	feeder   *local.Feeder
 	guard    *crash.Guard
@@ -119,7 +119,7 @@ func New(o Options) *Runtime {
 	if j.parts.Delayed != nil {
 		r.delayed = newDelayCounter(&j.parts)
 	}
-	if j.StoresLocalRetries() {
+	if j.Exists() {
 		r.feeder = local.NewFeeder(j.parts.Local, j.parts.Shared, o.Log)
 		r.feeder.Delayed = r.delayed.latest
 		r.guard = crash.NewGuard(j.parts.Local, j.parts.Shared, o.Log)
@@ -142,24 +142,21 @@ func New(o Options) *Runtime {
 func (r *Runtime) EndpointRecovered() { r.feeder.Wake() }
 
 // newCopyStore returns the scheduler's store, or nil without a journal.
-func (r *Runtime) newCopyStore() copies.Store {
+func (r *Runtime) newCopyStore() *copies.Store {
 	j := &r.o.Journal
 	if !j.Exists() {
 		return nil
 	}
-	if !j.Offloads() {
-		return copies.NewWriteThrough(j.parts.Plain, r.o.Log)
-	}
-	o := copies.BatchOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
+	o := copies.StoreOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
 	if j.IsShared() {
 		o.NewKey, o.Moving = shared.NewKeys(), r.sources.Halted
 	}
-	var store *copies.BatchStore
+	var store *copies.Store
 	if j.KeepsNames() {
 		r.named = newNamed(r, func() { store.Wake() })
-		o.Journal = &withNamed{BatchJournal: j.parts.Batches, watch: r.named.watch, namedFirst: make(map[string]bool)}
+		o.Journal = &withNamed{Journal: j.parts.Batches, watch: r.named.watch, namedFirst: make(map[string]bool)}
 	}
-	store = copies.NewBatchStore(o)
+	store = copies.NewStore(o)
 	return store
 }
 
@@ -179,7 +176,7 @@ func (r *Runtime) AddEndpoint(e Endpoint) {
 }
 
 // AddSubscription adds a subscription, and returns its local retry queue and its crash detector. Both
-// are nil unless the journal stores local retries.
+// are nil without a journal.
 func (r *Runtime) AddSubscription(s Subscription) (*local.Queue, *crash.Watch) {
 	if !s.Collects {
 		r.targets[s.At] = s.Replays
@@ -241,7 +238,7 @@ func (r *Runtime) Load(ctx context.Context) error {
 func (r *Runtime) Start() {
 	r.feeder.Start()
 	r.relay.Start()
-	if j := &r.o.Journal; j.StoresDeadLetters() {
+	if j := &r.o.Journal; j.Exists() {
 		r.replayer = replay.Start(replay.Options{Store: j.parts.Letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention, Memory: r.o.Memory})
 	}
 }

@@ -17,7 +17,7 @@ import (
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
 type Status struct {
 	Waiting    int       // copies and stored local retries
-	Scheduled  int       // messages scheduled by the application; a plain journal counts them in Waiting
+	Scheduled  int       // messages scheduled by the application
 	Parked     int       // copies whose publish has failed
 	Orphaned   int       // messages for endpoints or subscriptions that are not configured
 	OrphanedIn string    // a store that has orphaned messages, such as diagnosis.InRetries

@@ -19,7 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
-	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
+	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -65,6 +66,8 @@ type fixture struct {
 	box      *publish.Window
 	boxes    map[string]*publish.Window
 	waiting  *copies.Scheduler
+	feeder   *local.Feeder // nil without a journal, like guard
+	guard    *crash.Guard
 	logs     *logs
 	caps     []core.Capabilities
 
@@ -82,7 +85,7 @@ type setup struct {
 	o        Options
 	waiting  copies.Options
 	box      publish.Options
-	journal  journaltype.Journal
+	journal  *journal
 	caps     []core.Capabilities
 	plugin   func(p *plugin)
 	observed bool // record every plan and settlement
@@ -138,7 +141,7 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	}
 	s.waiting.Clock, s.waiting.PublishWindows, s.waiting.PublishTimeout = s.o.Clock, s.o.PublishWindows, s.o.PublishTimeout
 	if s.journal != nil {
-		s.waiting.Store = copies.NewWriteThrough(s.journal, log)
+		b.addJournal(&s, log)
 	}
 	s.waiting.Route = func(*copies.Record) fate.Route { return s.o.RetryTo }
 	b.waiting = copies.New(s.waiting)
@@ -153,6 +156,9 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	}
 	b.consumer = NewConsumer(s.o)
 	b.attach(b.p)
+	if s.journal != nil {
+		b.loadJournal()
+	}
 	b.consumer.Grant()
 	t.Cleanup(b.close)
 	synctest.Wait()
@@ -219,6 +225,8 @@ func (b *fixture) crash() {
 }
 
 func (b *fixture) close() {
+	b.feeder.Close(context.Background())
+	b.guard.Close(context.Background())
 	if err := b.consumer.Close(context.Background()); err != nil {
 		b.t.Error(err)
 	}
@@ -244,6 +252,7 @@ func (b *fixture) close() {
 // stop shuts the consumer down as the host does. It returns the abandoned work, the lost copies and the
 // number of missing receipts.
 func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []copies.Count, int) {
+	b.feeder.Stop()
 	b.waiting.Stop(ctx)
 	b.consumer.StopIntake()
 	left := b.consumer.Drain(ctx)

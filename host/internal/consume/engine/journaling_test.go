@@ -4,7 +4,6 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
-	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -22,7 +20,7 @@ import (
 // copy has been received and settled.
 func TestInProcessCopyIsJournaledUntilItIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := newJournal()
+		j := newJournal(nil)
 		outcomes := []core.Outcome{
 			retryNow(), retryNow(), // attempts 1 and 2
 			{Kind: core.OutcomeAck}, // attempt 3
@@ -31,6 +29,9 @@ func TestInProcessCopyIsJournaledUntilItIsSettled(t *testing.T) {
 		b := newFixture(t, kindU, func(d *settlement.Delivery) settlement.HandlerResult {
 			if d.Message.Headers.Has(core.JournalHeader) {
 				t.Error("the handler sees the journal's header")
+			}
+			if rows, _ := j.counts(); n > 0 && rows == 0 {
+				t.Errorf("attempt %d runs without a journal row", n+1)
 			}
 			n++
 			return settlement.HandlerResult{Outcome: outcomes[n-1]}
@@ -42,13 +43,6 @@ func TestInProcessCopyIsJournaledUntilItIsSettled(t *testing.T) {
 		})
 		b.p.deliver(message("x"))
 		synctest.Wait()
-		want := []string{
-			"store own 0s", "store own 0s", "forget row1", "forget row2",
-		}
-		slices.Sort(j.calls[2:])
-		if diff := cmp.Diff(want, j.calls); diff != "" {
-			t.Error(diff)
-		}
 		if rows, _ := j.counts(); rows != 0 {
 			t.Errorf("%d rows are left", rows)
 		}
@@ -62,18 +56,14 @@ func TestJournalKeepsTheRowOfAnUnsettledCopy(t *testing.T) {
 	for name, o := range map[string]core.Outcome{"leave": {}, "fail fast": {Kind: core.OutcomeFailFast}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				j := newJournal()
-				j.seed("row7", "x", 0)
+				j := newJournal(nil)
+				j.seed(t, "x", 0)
 				b := newFixture(t, kindU, returning(o), func(s *setup) {
 					s.journal, s.o.RetryTo.Caps.Retains = j, core.RetainProcess
 					s.plugin = func(p *plugin) { p.looped = true }
 				})
-				if err := b.waiting.Store().Load(t.Context(), b.waiting); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				if rows, _ := j.counts(); rows != 1 || b.consumer.Counters().Released != 1 {
-					t.Errorf("the row is gone: %v", j.calls)
+				if _, parked := j.counts(); parked != 1 || b.consumer.Counters().Released != 1 {
+					t.Errorf("got %d parked copies and %+v, want one parked and one released", parked, b.consumer.Counters())
 				}
 			})
 		})
@@ -86,32 +76,36 @@ func TestStoredCopiesArePublishedAfterARestart(t *testing.T) {
 	process := stored
 	process.Retains = core.RetainProcess
 	tests := map[string]struct {
-		to    core.Publishing
-		state fate.RouteState
-		fails bool
-		calls []string
-		sent  []string
+		to      core.Publishing
+		state   fate.RouteState
+		fails   bool
+		waiting int
+		parked  int
+		sent    []string
 	}{
-		"kept by its transport":   {stored, fate.RouteOpen, false, []string{"forget row1", "forget row2", "forget row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
-		"read by this process":    {process, fate.RouteOpen, false, nil, []string{"0s one", "1m0s two", "2m0s three"}},
-		"refused permanently":     {stored, fate.RouteOpen, true, []string{"park row1", "park row2", "park row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
-		"no destination any more": {stored, fate.RouteRefused, false, []string{"park row1", "park row2", "park row3"}, nil},
+		"kept by its transport":   {stored, fate.RouteOpen, false, 0, 0, []string{"0s one", "1m0s two", "2m0s three"}},
+		"read by this process":    {process, fate.RouteOpen, false, 3, 0, []string{"0s one", "1m0s two", "2m0s three"}},
+		"refused permanently":     {stored, fate.RouteOpen, true, 0, 3, []string{"0s one", "1m0s two", "2m0s three"}},
+		"no destination any more": {stored, fate.RouteRefused, false, 0, 3, nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				j := newJournal()
+				j := newJournal(nil)
 				for i, payload := range []string{"one", "two", "three"} {
-					j.seed(fmt.Sprint("row", i+1), payload, time.Duration(i)*time.Minute)
+					j.seed(t, payload, time.Duration(i)*time.Minute)
 				}
 				start := time.Now()
 				var sent []string
+				seen := make(map[string]bool)
 				b := newFixture(t, kindA, acks, func(s *setup) {
 					s.journal, s.o.RetryTo.Caps, s.o.RetryTo.State = j, tt.to, tt.state
-					s.waiting.Messages = 2 // so that the third copy has to wait for room
 					s.plugin = func(p *plugin) {
 						p.receipt = func(o *frame.Outgoing, _ int) (frame.Receipt, bool) {
-							sent = append(sent, fmt.Sprint(time.Since(start).Truncate(time.Second), " ", string(o.Message.Payload)))
+							if payload := string(o.Message.Payload); !seen[payload] { // a parked copy is sent again
+								seen[payload] = true
+								sent = append(sent, fmt.Sprint(time.Since(start).Truncate(time.Second), " ", payload))
+							}
 							if o.Message.Headers.Has(core.JournalHeader) != (tt.to.Retains == core.RetainProcess) {
 								t.Errorf("headers %v", pairs(o.Message.Headers))
 							}
@@ -122,18 +116,13 @@ func TestStoredCopiesArePublishedAfterARestart(t *testing.T) {
 						}
 					}
 				})
-				err := b.waiting.Store().Load(t.Context(), b.waiting)
-				if err != nil {
-					t.Fatal(err)
-				}
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
 				if diff := cmp.Diff(tt.sent, sent); diff != "" {
 					t.Error(diff)
 				}
-				slices.Sort(j.calls)
-				if diff := cmp.Diff(tt.calls, j.calls); diff != "" {
-					t.Error(diff)
+				if waiting, parked := j.counts(); waiting != tt.waiting || parked != tt.parked {
+					t.Errorf("got %d waiting and %d parked copies, want %d and %d", waiting, parked, tt.waiting, tt.parked)
 				}
 				if n := b.waiting.Len(); n != 0 {
 					t.Errorf("%d copies wait", n)
@@ -143,17 +132,13 @@ func TestStoredCopiesArePublishedAfterARestart(t *testing.T) {
 	}
 }
 
-func TestShutdownLeavesRestoredCopiesInTheJournal(t *testing.T) {
+func TestShutdownLeavesStoredCopiesInTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := newJournal()
-		j.seed("row1", "x", time.Hour)
+		j := newJournal(nil)
+		j.seed(t, "x", time.Hour)
 		b := newFixture(t, kindA, acks, func(s *setup) { s.journal = j })
-		if err := b.waiting.Store().Load(t.Context(), b.waiting); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		if diff := cmp.Diff([]copies.Count{{Endpoint: "in", Subscription: "former", Count: 1}}, b.waiting.List()); diff != "" {
-			t.Error(diff)
+		if n := b.waiting.Status().Waiting; n != 1 {
+			t.Errorf("got %d waiting copies, want 1", n)
 		}
 		start := time.Now()
 		_, lost, _ := b.stop(t.Context())
@@ -161,7 +146,7 @@ func TestShutdownLeavesRestoredCopiesInTheJournal(t *testing.T) {
 			t.Errorf("lost %v after %v", lost, time.Since(start))
 		}
 		if rows, _ := j.counts(); rows != 1 {
-			t.Errorf("the row is gone: %v", j.calls)
+			t.Errorf("got %d rows, want 1", rows)
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -57,8 +58,10 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	c := x.Case
 	want := strings.ReplaceAll(x.Want, "REQUEUE(7s)=CUT", "REQUEUE(7s)") // shutdown interrupts only the delay; the requeue is still sent
 	steps := parse(x)
-	j := newJournal()
-	j.failStore, j.failPark = steps.fails(fate.ActStore), steps.fails(fate.ActPark)
+	j, journalFails := newJournal(nil), steps.fails(fate.ActStore) || steps.fails(fate.ActPark)
+	if journalFails {
+		j = newJournal(failWrites)
+	}
 	b := newFixture(t, c.Source, func(*settlement.Delivery) settlement.HandlerResult {
 		if c.Void != fate.VoidLive {
 			time.Sleep(time.Second)
@@ -82,13 +85,18 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 		s.waiting.Messages = 10
 		s.plugin = steps.script
 	}, observe)
+	if journalFails {
+		b.waiting.Store().Stop() // a failed write is tried again until shutdown, and only then fails its step
+	}
 	if c.Full {
 		for range 10 {
 			b.waiting.Reserve(b.consumer.executor.Sender, 1)
 		}
 	}
 	m := message("x")
-	m.Identity = []byte("id")
+	if !c.Journal { // after a failed ack, the row of a message with an identity is kept for its redelivery
+		m.Identity = []byte("id")
+	}
 	m.Attempt = c.Attempt.Native
 	m.Message.Headers = x.Headers
 	if len(x.Headers) == 0 && c.Attempt.Copies > 0 {
@@ -109,11 +117,14 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	if c.Void != fate.VoidLive {
 		b.p.void(&transportpb.Void{All: true, Returns: c.Void == fate.VoidReturns})
 	}
-	if strings.Contains(want, "=CUT") {
+	switch {
+	case strings.Contains(want, "=CUT"):
 		time.Sleep(time.Second)
 		synctest.Wait()
 		b.waiting.Close(t.Context())
-	} else {
+	case c.Journal:
+		time.Sleep(publish.DefaultTimeout * 3 / 2) // long enough to park a copy once, but not twice
+	default:
 		time.Sleep(2 * time.Hour)
 	}
 	if strings.HasSuffix(want, "KEEP") {
@@ -124,11 +135,18 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	if len(got) != 1 {
 		t.Fatalf("%d plans were carried out: %v", len(got), got)
 	}
-	if diff := cmp.Diff(want, fate.Path(got[0].trace).Text(x.Names)); diff != "" {
+	executed, background := want, ""
+	if i := strings.Index(want, "; PUBLISH+"); i >= 0 && c.Journal {
+		executed, background = want[:i], want[i:]
+	}
+	if diff := cmp.Diff(executed, fate.Path(got[0].trace).Text(x.Names)); diff != "" {
 		t.Error(diff)
 	}
 	checkPrinted(t, got[0])
-	checkEffects(t, b, j, got[0])
+	checkEffects(t, b, got[0], background)
+	if c.Journal {
+		checkJournal(t, b, j, x)
+	}
 	if c := b.consumer.Counters(); c.Received != uint64(earlier)+1 || c.InWork != 0 {
 		t.Errorf("counters %+v", c)
 	}
@@ -207,15 +225,20 @@ func checkPrinted(t *testing.T, o observed) {
 		}
 		return o.trace[i-1].Result
 	}, nil)
+	if n := len(o.trace); o.c.Journal && len(printed) > n && printed[n].Step.Do == fate.ActPublishLater {
+		printed = printed[:n] // the store carries out the remaining steps
+	}
 	if diff := cmp.Diff(printed.Text(fate.Names{}), fate.Path(o.trace).Text(fate.Names{})); diff != "" {
 		t.Errorf("predicted and executed steps differ: %s", diff)
 	}
 }
 
-// checkEffects checks that the verdicts, publishes, logs and journal rows match the executed steps.
-func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
+// checkEffects checks that the verdicts, publishes and logs match the executed steps, and the steps
+// that the store carries out in the background.
+func checkEffects(t *testing.T, b *fixture, o observed, background string) {
 	t.Helper()
-	var verdicts, published, lines int
+	var verdicts, published int
+	lines := strings.Count(background, "WARN(")
 	for _, d := range o.trace {
 		switch d.Step.Do {
 		case fate.ActAck, fate.ActRequeue, fate.ActReject, fate.ActRelease, fate.ActKeep:
@@ -250,8 +273,25 @@ func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
 	if got := len(b.logs.lines("")) - besides; got != lines {
 		t.Errorf("%d lines, the trace has %d: %v", got, lines, b.logs.lines(""))
 	}
-	text := fate.Path(o.trace).Text(fate.Names{})
-	if kept, _ := j.counts(); kept > 0 && !strings.Contains(text, "FORGET") && !strings.Contains(text, "=CUT") {
-		t.Errorf("%d rows are left: %v", kept, j.calls)
+}
+
+// checkJournal checks that a stored copy is published, parked, kept or deleted as the row specifies.
+func checkJournal(t *testing.T, b *fixture, j *journal, x outcometable.Trial) {
+	t.Helper()
+	var wantWaiting, wantParked int
+	switch steps := parse(x); {
+	case steps.fails(fate.ActStore), steps.fails(fate.ActPark):
+	case strings.Contains(x.Want, "PARK"):
+		wantParked = 1
+	case strings.Contains(x.Want, "=CUT"), x.Case.Retry.Caps.Retains == core.RetainProcess: // this plugin does not deliver the copy
+		wantWaiting = 1
+	}
+	if waiting, parked := j.counts(); waiting != wantWaiting || parked != wantParked {
+		t.Errorf("got %d waiting and %d parked copies, want %d and %d", waiting, parked, wantWaiting, wantParked)
+	}
+	if strings.Contains(x.Want, "FORGET") {
+		if got, want := len(b.p.outgoing()), strings.Count(x.Want, "PUBLISH"); got != want {
+			t.Errorf("got %d published copies, want %d", got, want)
+		}
 	}
 }

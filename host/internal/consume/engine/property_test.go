@@ -9,6 +9,7 @@ import (
 	"io"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
-	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -91,7 +91,8 @@ func (s storm) run(t *testing.T) string {
 		}
 	})
 	d, sends := newDice(s.seed), s.sends
-	j := &shaky{journal: newJournal(), fails: func() bool { return d.n(10) < s.failures }}
+	var started atomic.Bool
+	j := newJournal(s.shakeJournal(d, &started))
 	b := newFixture(t, outcometable.Kinds()[s.kind], nil, func(x *setup) {
 		x.o.Handle = func(_ context.Context, d2 *settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Duration(d.n(20)) * time.Millisecond)
@@ -133,6 +134,7 @@ func (s storm) run(t *testing.T) string {
 		x.observed, x.fixed = s.observed, s.fixed
 		x.plugin = func(p *plugin) { s.shake(p, d) }
 	})
+	started.Store(true)
 	first := b.p
 	all := []*plugin{first}
 	frames := make(map[*frame.Deliveries]bool)
@@ -188,7 +190,7 @@ func (s storm) run(t *testing.T) string {
 	if c.Received != received {
 		return fmt.Sprintf("%d delivered, %+v", received, c)
 	}
-	if lost := s.lost(all, j.journal); uint64(lost) > c.Lost {
+	if lost := s.lost(all, j); uint64(lost) > c.Lost {
 		return fmt.Sprintf("%d messages are lost, %+v", lost, c)
 	}
 	if early := s.earlyAcks(all); early > 0 {
@@ -305,12 +307,12 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 			}
 		}
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, kept := range []map[string]journaltype.Copy{j.rows, j.parked} {
-		for _, c := range kept {
-			elsewhere[string(c.Message.Payload)] = true
-		}
+	kept := j.db.Contents()
+	for _, e := range kept.Copies {
+		elsewhere[string(e.Copy.Message.Payload)] = true
+	}
+	for _, e := range kept.LocalRetries {
+		elsewhere[string(e.Message.Payload)] = true
 	}
 	for _, p := range all {
 		for id, v := range p.settled {

@@ -44,17 +44,17 @@ func TestShutdownWaitsForDelayedCopies(t *testing.T) {
 	}{
 		"no limit":                         {kindA, stored, false, 0, 10 * time.Minute, 0, 1, 0, "ACK; PUBLISH+10m(own,1)"},
 		"limit, destination keeps nothing": {kindA, fleeting, false, 5 * time.Second, 5 * time.Second, 1, 0, 0, "ACK; PUBLISH+10m(own,1)=CUT"},
-		"journal":                          {kindA, stored, true, 0, 0, 0, 0, 1, "STORE(own,1,10m); ACK; PUBLISH+10m(own,1)=CUT"},
+		"journal":                          {kindA, stored, true, 0, 0, 0, 0, 1, "STORE(own,1,10m); ACK"},
 		"only this process would read it": {kindU, process, false, 0, 0, 1, 0, 0,
 			"RELEASE; PUBLISH+10m(own,1)=CUT"},
 		"only this process would read it, journal": {kindU, process, true, 0, 0, 0, 0, 1,
-			"STORE(own,1,10m); RELEASE; PUBLISH+10m(own,1)=CUT"},
+			"STORE(own,1,10m); RELEASE"},
 		"no acks": {kindU, stored, false, 0, 10 * time.Minute, 0, 1, 0, "RELEASE; PUBLISH+10m(own,1)"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				j := newJournal()
+				j := newJournal(nil)
 				b := newFixture(t, tt.caps, returning(later(10*time.Minute)), func(s *setup) {
 					s.o.RetryTo = open("own", tt.to)
 					if tt.journal {
@@ -63,7 +63,7 @@ func TestShutdownWaitsForDelayedCopies(t *testing.T) {
 				}, observe)
 				b.p.deliver(message("x"))
 				synctest.Wait()
-				if n := b.waiting.Len(); n != 1 {
+				if n := b.waiting.Status().Waiting; n != 1 {
 					t.Fatalf("%d copies wait", n)
 				}
 				start := time.Now()
@@ -95,7 +95,7 @@ func TestShutdownWaitsForDelayedCopies(t *testing.T) {
 					t.Errorf("%d were published", got)
 				}
 				if rows, _ := j.counts(); rows != tt.rows {
-					t.Errorf("%d rows are kept: %v", rows, j.calls)
+					t.Errorf("%d rows are kept", rows)
 				}
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
 					t.Error(diff)

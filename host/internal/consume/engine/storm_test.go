@@ -5,13 +5,13 @@ package engine
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -81,29 +81,17 @@ func panics(f func()) (yes bool) {
 	return false
 }
 
-// shaky is a journal that fails at random.
-type shaky struct {
-	*journal
-	fails func() bool
-}
-
-func (j *shaky) Store(ctx context.Context, c journaltype.Copy, delay time.Duration) (string, error) {
-	if j.fails() {
-		return "", io.ErrShortWrite
+// shakeJournal returns a link that fails journal calls at random, some of them after their commit. It
+// fails none until on is set.
+func (s storm) shakeJournal(d *dice, on *atomic.Bool) memjournal.Link {
+	return func(_ context.Context, _ memjournal.Call, transact func()) error {
+		fails := on.Load() && d.n(10) < s.failures
+		if !fails || d.n(2) == 0 {
+			transact()
+		}
+		if fails {
+			return errDisk
+		}
+		return nil
 	}
-	return j.journal.Store(ctx, c, delay)
-}
-
-func (j *shaky) Forget(ctx context.Context, row string) error {
-	if j.fails() {
-		return io.ErrShortWrite
-	}
-	return j.journal.Forget(ctx, row)
-}
-
-func (j *shaky) Park(ctx context.Context, c journaltype.Copy, row, reason string) error {
-	if j.fails() {
-		return io.ErrShortWrite
-	}
-	return j.journal.Park(ctx, c, row, reason)
 }

@@ -69,7 +69,7 @@ type Options struct {
 	// DropsOverflow means that the source discards new messages if the host is slow to take them.
 	DropsOverflow bool
 
-	// Local and Crashes are nil unless the journal keeps local retries.
+	// Local and Crashes are nil without a journal.
 	Local   *local.Queue
 	Crashes *crash.Watch
 	// LetterReservesKey makes a stored dead letter reserve its ordering key, which then stays
@@ -88,7 +88,7 @@ type Options struct {
 	// These optional callbacks may run on any goroutine, without the lock, and must not block.
 
 	// Finished is called once for each started delivery. For a retry that waits in memory,
-	// that is when its copy is published, parked or lost.
+	// that is when its copy is published or lost.
 	Finished func(f *Finished)
 	// Keep reports whether Finished needs a copy of the message.
 	Keep func(r *HandlerResult, p *fate.Plan) bool
@@ -362,8 +362,6 @@ func (e *Executor) onRetryDone(summary *Finished, o copies.Outcome) {
 	result, isLost := ResultDropped, true
 	if o.Published() {
 		result, isLost = ResultRetried, o.Unrouted
-	} else if o.Kept {
-		result, isLost = ResultParked, false
 	}
 	e.Lock.Lock()
 	e.tally.waiting--

@@ -49,7 +49,7 @@ type decision struct {
 func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	o := &e.o
 	d.profile = caps
-	d.Case = fate.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.Store() != nil, Outcome: plainAck}
+	d.Case = fate.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.HasStore(), Outcome: plainAck}
 	if o.RetryFunc != nil && d.Retry.State == fate.RouteNone {
 		d.Retry.State = fate.RouteOpen // until RetryFunc fails
 	}
@@ -128,7 +128,7 @@ func (p planner) plan() {
 	var history []dlq.Attempt
 	if p.retriesLocally() {
 		p.notePast(firstFailure, p.noteFailure())
-	} else if d.Dead.Store || d.copyStep() != nil && e.o.Copies.Offloads() {
+	} else if d.Dead.Store || d.copyStep() != nil && e.o.Copies.HasStore() {
 		history = p.noteFailure()
 	}
 	if step := d.copyStep(); step != nil && !d.route().Store {
@@ -185,7 +185,7 @@ func (p planner) chooseSteps() {
 		d.profile = nil
 		fate.BuildPlan(policy, &d.Case, &d.plan)
 	}
-	if d.schedules() && !e.o.Copies.Offloads() {
+	if d.schedules() && !e.o.Copies.HasStore() {
 		if size := copies.Size(&p.Delivery.Message, 0); e.o.Copies.Reserve(e.Sender, size) {
 			r.reserved = size
 		} else {
@@ -509,7 +509,7 @@ func (p planner) newCopy(step *fate.Step, firstFailure time.Time) *copies.Record
 	if route.Caps.Dedups {
 		r.Out.DedupID = e.ids.next(&p.Delivery, step.To, route.To)
 	}
-	if e.o.Copies.Offloads() {
+	if e.o.Copies.HasStore() {
 		r.Key = p.journalKey(r.Destination(), r.Out.Message.Payload)
 	}
 	return r

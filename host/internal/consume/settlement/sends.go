@@ -167,7 +167,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 // assumesSent reports whether an inconclusive receipt counts as sent. It does on a source
 // without acks, unless a journal can store the retry.
 func (d *sends) assumesSent() bool {
-	return d.s.caps.Ack == core.AckNone && !d.s.e.o.Copies.Offloads()
+	return d.s.caps.Ack == core.AckNone && !d.s.e.o.Copies.HasStore()
 }
 
 // Receive implements publish.Receiver.

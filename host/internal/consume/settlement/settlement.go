@@ -286,9 +286,6 @@ func (s *Settlement) stopHost() {
 	s.e.fail(cmp.Or(s.run.result.Err, errNoCause))
 }
 
-// offloaded reports whether the copy is saved in a store that will publish it later.
-func (s *Settlement) offloaded() bool { return s.run.saved && s.e.o.Copies.Offloads() }
-
 // dropBorrowed clears everything that points into the frame.
 func (s *Settlement) dropBorrowed() {
 	if !s.run.cloned {
@@ -562,15 +559,13 @@ func (x ending) yield() (reusable bool) {
 // scheduleCopy ends a plan by passing its delayed copy to the scheduler. The original is already settled.
 func (x ending) scheduleCopy() (reusable bool) {
 	s, e, r := x.s, x.s.e, &x.s.run
-	if s.offloaded() {
+	if r.saved { // the store publishes the copy when it is due
 		r.noteCopy(copyRetried)
 		return x.finish()
 	}
 	record := r.copy
 	record.ResendUnknown = r.step.Again
-	if record.ID == "" {
-		record.Due = time.Now().Add(r.step.Delay)
-	}
+	record.Due = time.Now().Add(r.step.Delay)
 	summary, observe, extra := x.summary(), x.observer(), 0
 	if summary != nil {
 		d, h := &summary.Delivery, &summary.Handler

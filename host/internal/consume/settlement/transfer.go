@@ -55,7 +55,6 @@ func (t transfer) store(past *stream.Past) (reusable bool) {
 // pastInOutage returns what the journal must keep with a message that waits out an outage.
 //
 // Storing the publishes with a local retry keeps key order and crash safety without a second store.
-// A replica of an older release that claims the entry just runs the handler again.
 func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	s, past := t.s, t.s.item.Past // a stored retry shares its Past with the local queue
 	if !s.stored() {

@@ -309,7 +309,7 @@ type copyWait struct {
 
 // publishCopy runs a fate.ActPublish or fate.ActKeep step. ActKeep retries the publish until shutdown.
 func publishCopy(s *Settlement) (waits bool) {
-	if s.offloaded() {
+	if s.run.saved { // the store publishes the copy
 		return false
 	}
 	r, w := &s.run, &copyWait{s: s}
@@ -364,7 +364,7 @@ func (w *copyWait) onPublished(o publish.Outcome) {
 		r.notePublished()
 		verdictWait{s}.ask(frame.VerdictRun{Kind: core.VerdictAck})
 	case keep && o.Result == fate.ResultCut: // ActKeep retries until shutdown, so being cut off is not a failure
-		if !r.saved && !s.item.Returns() {
+		if !s.item.Returns() {
 			r.noteCopy(copyLost)
 			r.copy.LogLost(r.fault)
 		}
@@ -385,7 +385,7 @@ func (w *copyWait) on(e event) {
 			w.interrupt(fate.ResultCut)
 		}
 	case draining:
-		if endless || s.run.copy.Loopback() && !s.run.saved { // after shutdown, nothing would read an in-process queue
+		if endless || s.run.copy.Loopback() { // after shutdown, nothing would read an in-process queue
 			w.interrupt(fate.ResultCut)
 		}
 	case abandoned:

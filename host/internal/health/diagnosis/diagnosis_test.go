@@ -184,10 +184,10 @@ func TestFailingJournalWarnsOfDroppedMessages(t *testing.T) {
 
 func TestNoAdvicePausesASourceThatDropsMessages(t *testing.T) {
 	for _, k := range kinds {
-		older := Finding{Kind: k.name, Subscription: "orders"} // an older release does not report what the source does
-		newer := older
-		newer.DropsOverflow = true
-		p := List([]Report{{Findings: []Finding{older}}, {Findings: []Finding{newer}}})[0]
+		keeps := Finding{Kind: k.name, Subscription: "orders"}
+		drops := keeps
+		drops.DropsOverflow = true
+		p := List([]Report{{Findings: []Finding{keeps}}, {Findings: []Finding{drops}}})[0]
 		if strings.Contains(p.Advice, "longshore pause") {
 			t.Errorf("%s advises: %s", k.name, p.Advice)
 		}

@@ -85,7 +85,7 @@ func (r *Report) withOmitted() []Finding {
 func (m *merged) add(f *Finding) {
 	m.Since, m.Critical = clock.Earliest(m.Since, f.Since), m.Critical || f.Critical
 	m.Messages = cmp.Or(m.Messages, f.Messages)
-	m.DropsOverflow = m.DropsOverflow || f.DropsOverflow // an older release does not report it
+	m.DropsOverflow = m.DropsOverflow || f.DropsOverflow
 	if kindOf(m.Kind).sums {
 		m.Count, m.Total = m.Count+f.Count, m.Total+f.Total
 	}

@@ -19,7 +19,7 @@ const (
 	maxKeys     = 16 << 10
 )
 
-// claims are the records that a BatchStore has taken from its journal.
+// claims are the records that a Store has taken from its journal.
 type claims struct {
 	records map[string]*Record // the claimed records by ID, until they are removed or rescheduled
 	used    map[string]usage   // the number and size of the claimed records, by endpoint

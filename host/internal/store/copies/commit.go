@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// write is a queued change to a BatchStore's journal.
+// write is a queued change to a Store's journal.
 type write struct {
 	op     op
 	record *Record
@@ -43,7 +43,7 @@ func (w write) entry() journaltype.JournalEntry {
 	return journaltype.JournalEntry{ID: r.ID, Copy: r.asCopy(), Due: w.due, Key: r.Key, Attempt: r.Attempt, Failures: w.failures, Reason: w.reason}
 }
 
-func (b *BatchStore) enqueue(w write) {
+func (b *Store) enqueue(w write) {
 	switch r := w.record; {
 	case b.o.NewKey == nil:
 	case w.op == opAdd && r.Key == "":
@@ -59,7 +59,7 @@ func (b *BatchStore) enqueue(w write) {
 
 // skip completes a save without writing, if the save was withdrawn or its message is a redelivery whose
 // retry has already been claimed. The lock is held.
-func (b *BatchStore) skip(w write) bool {
+func (b *Store) skip(w write) bool {
 	if w.op != opAdd && w.op != opAddLetter {
 		return false
 	}
@@ -76,7 +76,7 @@ func (b *BatchStore) skip(w write) bool {
 }
 
 // apply writes a batch, and completes its writes if that succeeds.
-func (b *BatchStore) apply(ctx context.Context, writes []write) error {
+func (b *Store) apply(ctx context.Context, writes []write) error {
 	var changes journaltype.JournalBatch
 	for _, w := range writes {
 		switch w.op {

@@ -17,9 +17,9 @@ const crowdedWait = time.Second
 // errCrowded is the reason for a record that was parked before it was sent.
 var errCrowded = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "not sent, because the destination is failing"}
 
-// Crowded implements Loader. It gives up the claims of records that make no progress, so that
-// records for other destinations can be claimed.
-func (s *Scheduler) Crowded(endpoint string) {
+// crowded is called when an endpoint has due records and no room to claim them. It gives up the claims
+// of records that make no progress, so that records for other destinations can be claimed.
+func (s *Scheduler) crowded(endpoint string) {
 	s.pacer.releaseWaiting(endpoint)
 	if window := s.o.PublishWindows(endpoint); window != nil {
 		s.interruptFailing(window)

@@ -30,25 +30,7 @@ func (d *Delayer) Store(out frame.Outgoing, retains core.Retention, done func(fr
 		r.Due = out.Schedule.At
 	}
 	r.Out.DeliverAfter, r.Out.Schedule = 0, nil
-	inMemory, size := !s.Offloads(), Size(&out.Message, len(out.Options))
-	if inMemory && !s.Reserve(r.Sender, size) {
-		done(frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{
-			Code: core.FaultExhausted, Transient: true,
-			Message: "too many delayed messages are waiting in memory; raise WithWaitingLimits, or pass the result of journal.Open to WithJournal",
-		}})
-		return
-	}
-	s.o.Store.Save(r, func(id string, err error) {
-		switch {
-		case !inMemory:
-		case err != nil:
-			s.Unreserve(r.Sender, size)
-		default:
-			r.ID = id
-			s.Schedule(r, size, len(out.Options))
-		}
-		done(storeReceipt(err))
-	})
+	s.o.Store.Save(r, func(_ string, err error) { done(storeReceipt(err)) })
 }
 
 func storeReceipt(err error) frame.Receipt {

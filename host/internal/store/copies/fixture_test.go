@@ -121,7 +121,7 @@ func (w *world) start(t *testing.T) *process {
 	log, timers := slog.New(slog.DiscardHandler), clock.New()
 	boxes := map[string]*publish.Window{"up": publish.New(publish.Options{}), "down": publish.New(publish.Options{})}
 	boxes["up"].Attach(p, 1, end)
-	store := NewBatchStore(BatchOptions{Journal: fakeJournal{p: p}, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
+	store := NewStore(StoreOptions{Journal: fakeJournal{p: p}, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
 	p.Scheduler = New(Options{
 		Logger: log, Clock: timers, Store: store, PublishWindows: func(e string) *publish.Window { return boxes[e] },
 		Reader: func(*Record) Reader { return &p.reader },
@@ -176,10 +176,7 @@ func (p *process) save(r *Record) <-chan error {
 }
 
 // fakeJournal is the journal of a process.
-type fakeJournal struct {
-	journaltype.Journal // nil; a BatchStore calls only the methods defined below
-	p                   *process
-}
+type fakeJournal struct{ p *process }
 
 func (d fakeJournal) Write(_ context.Context, b journaltype.JournalBatch) (ids []string, err error) {
 	p, w := d.p, d.p.world

@@ -7,8 +7,8 @@ import "time"
 // Unclaimed returns the earliest due time of a stored record, if the store has claimed none.
 // Otherwise it returns zero.
 func (s *Scheduler) Unclaimed() time.Time {
-	b, ok := s.o.Store.(*BatchStore)
-	if !ok {
+	b := s.o.Store
+	if b == nil {
 		return time.Time{}
 	}
 	b.mu.Lock()
@@ -21,8 +21,8 @@ func (s *Scheduler) Unclaimed() time.Time {
 
 // Publishing reports whether the store has claimed records for an endpoint, or is about to.
 func (s *Scheduler) Publishing(endpoint string) bool {
-	b, ok := s.o.Store.(*BatchStore)
-	if !ok {
+	b := s.o.Store
+	if b == nil {
 		return false
 	}
 	b.mu.Lock()

@@ -3,7 +3,6 @@
 package copies
 
 import (
-	"context"
 	"log/slog"
 	"time"
 
@@ -97,16 +96,6 @@ func (s *Scheduler) Unreserve(o *Sender, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.quota.add(o, -1, -size)
-	s.mu.Notify()
-}
-
-// Room implements Loader.
-func (s *Scheduler) Room(ctx context.Context) (n int, err error) {
-	err = s.mu.Wait(ctx, func() bool {
-		n = s.quota.limit.messages - s.quota.used.messages
-		return s.quota.used.below(s.quota.limit)
-	})
-	return n, err
 }
 
 // Bytes returns how much of the quota is in use.

@@ -40,9 +40,9 @@ type Record struct {
 	ResendUnknown bool
 	// Generation, Delivery and Attempt identify the failed delivery in the log.
 	Generation, Delivery, Attempt uint64
-	// History lists the failed attempts for operators. Only a Store whose records wait on disk keeps it.
+	// History lists the failed attempts for operators. Only a Store keeps it.
 	History []dlq.Attempt
-	// Letter, if set, makes BatchStore.Save add it to the dead-letter store with Out.Message.
+	// Letter, if set, makes Store.Save add it to the dead-letter store with Out.Message.
 	// Nothing is published.
 	Letter *dlq.Letter
 	// Done, if set, is called once when the record leaves the scheduler. It must not block.
@@ -72,10 +72,7 @@ func (r *Record) asCopy() journaltype.Copy {
 }
 
 // Outcome is how the publishing of a Record ended.
-type Outcome struct {
-	publish.Outcome
-	Kept bool // the record was not published, but is still in the store
-}
+type Outcome struct{ publish.Outcome }
 
 // Published reports whether the message counts as sent.
 func (o Outcome) Published() bool {

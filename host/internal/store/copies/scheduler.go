@@ -42,7 +42,7 @@ type Options struct {
 	Messages int
 	Bytes    int64
 	// Store is nil if records live only in memory.
-	Store Store
+	Store *Store
 	// Route looks up the destination of a record from the Store. It returns
 	// RouteNone if the plugin does not answer.
 	Route func(r *Record) fate.Route
@@ -84,10 +84,10 @@ func New(o Options) *Scheduler {
 }
 
 // Store returns Options.Store.
-func (s *Scheduler) Store() Store { return s.o.Store }
+func (s *Scheduler) Store() *Store { return s.o.Store }
 
-// Offloads reports whether saved records wait in the store instead of in memory.
-func (s *Scheduler) Offloads() bool { return s.o.Store != nil && s.o.Store.Offloads() }
+// HasStore reports whether records wait in the journal instead of in memory.
+func (s *Scheduler) HasStore() bool { return s.o.Store != nil }
 
 // Sender returns the Sender of a subscription, and creates it on the first call.
 func (s *Scheduler) Sender(endpoint, subscription string) *Sender {
@@ -132,8 +132,8 @@ func (s *Scheduler) Schedule(r *Record, reserved int64, extra int) {
 	}
 }
 
-// Restore implements Loader.
-func (s *Scheduler) Restore(r *Record) {
+// restore schedules a record that the store has claimed. Its Sender needs only the names.
+func (s *Scheduler) restore(r *Record) {
 	r.Sender = s.Sender(r.Sender.Endpoint, r.Sender.Subscription)
 	route := s.o.Route(r)
 	if route.State != fate.RouteOpen {
@@ -148,7 +148,7 @@ func (s *Scheduler) Restore(r *Record) {
 	if route.Caps.Headers == core.HeadersNone { // remove the ID header, which a program without a host always adds
 		r.Out.Message.Headers = r.Out.Message.Headers.Without(core.IDHeader)
 	}
-	if !s.Offloads() || !s.pacer.add(r, &route) {
+	if !s.pacer.add(r, &route) {
 		s.Schedule(r, 0, 0)
 	}
 }
@@ -160,15 +160,12 @@ func (s *Scheduler) Len() int {
 	return s.pending
 }
 
-// Status returns the state of the store. If the store does not offload, Waiting is the result of Len.
-func (s *Scheduler) Status() (status Status) {
-	if s.o.Store != nil {
-		status = s.o.Store.Status()
+// Status returns the state of the store. Without one, Waiting is the result of Len.
+func (s *Scheduler) Status() Status {
+	if s.o.Store == nil {
+		return Status{Waiting: s.Len()}
 	}
-	if !s.Offloads() {
-		status.Waiting = s.Len()
-	}
-	return status
+	return s.o.Store.Status()
 }
 
 // Busy reports whether there are retries left to publish, so that a host whose sources have ended must not exit.
@@ -202,9 +199,9 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	t := &publish.Task{
 		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
-		TakesTurns: s.Offloads() || deadline.IsZero(), // rate-limit the retries only if giving up early cannot lose the message
-		// If records wait on disk, the store can keep the message until the destination has a reader again.
-		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
+		TakesTurns: s.HasStore() || deadline.IsZero(), // rate-limit the retries only if giving up early cannot lose the message
+		// A store can keep the message until the destination has a reader again.
+		RequireReader: s.HasStore() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
 	if r.ID != "" && r.returns() {
 		s.pacer.track(r, t)
@@ -215,7 +212,6 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 // onPublished removes, parks or logs a record after its delayed publish, as fate.BuildPlan would.
 func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
-	o.Kept = saved && !o.Published()
 	if o.Unrouted {
 		r.LogUnrouted()
 	}
@@ -257,7 +253,7 @@ func (s *Scheduler) finish(r *Record, o Outcome) {
 	defer s.mu.Unlock()
 	delete(s.tasks, r)
 	s.count(r, -1)
-	if o.Result == fate.ResultCut && !o.Kept {
+	if o.Result == fate.ResultCut && r.ID == "" {
 		r.Sender.lost++
 	}
 	s.setAlarm()

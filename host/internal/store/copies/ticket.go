@@ -23,7 +23,7 @@ const sentBeforeShutdown = "published before the last shutdown, with the token "
 type Ticket struct {
 	token  string
 	record *Record
-	lane   *lane // the pacer's queue for the copy; nil unless records wait on disk
+	lane   *lane // the pacer's queue for the copy, or nil
 
 	// Guarded by the pacer's lock.
 	sent     bool
@@ -74,7 +74,7 @@ func (s *Scheduler) Return(t *Ticket, settled bool) {
 		t.received = false // the broker will redeliver the copy, or findMissing will resend it
 	default:
 		p.close(t)
-		if !p.stopped && s.Offloads() {
+		if !p.stopped {
 			p.mu.After(func() { s.o.Store.Park(t.record, "the handler left the message unsettled", func(error) {}) })
 		}
 	}

@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -83,7 +83,7 @@ const (
 
 // Contents lists the messages in a database, oldest first.
 type Contents struct {
-	Copies       []host.JournalEntry
+	Copies       []journaltype.JournalEntry
 	LocalRetries []localretry.Entry
 	DeadLetters  []dlq.Letter
 	Outbox       []stored.Outgoing

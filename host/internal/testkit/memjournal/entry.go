@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
@@ -35,9 +35,9 @@ type entry struct {
 	lease     time.Time // when the claim of a copy expires
 	recovered bool
 
-	copied host.JournalEntry // set for a copy
-	retry  localretry.Entry  // set for a local retry
-	awaits core.Destination  // the destination that the entry waits for; kept apart, because claims need not return it
+	copied journaltype.JournalEntry // set for a copy
+	retry  localretry.Entry         // set for a local retry
+	awaits core.Destination         // the destination that the entry waits for; kept apart, because claims need not return it
 }
 
 func (e *entry) message() core.Message {
@@ -49,8 +49,8 @@ func (e *entry) message() core.Message {
 
 func (e *entry) release() { e.owner, e.lease = 0, time.Time{} }
 
-// asCopy returns a deep copy of the entry as a host.JournalEntry.
-func (e *entry) asCopy() host.JournalEntry {
+// asCopy returns a deep copy of the entry as a journaltype.JournalEntry.
+func (e *entry) asCopy() journaltype.JournalEntry {
 	c := e.copied
 	c.ID, c.Due, c.Copy = stored.FormatID(e.id), e.due, cloneCopy(&c.Copy)
 	return c
@@ -63,7 +63,7 @@ func (e *entry) asRetry() localretry.Entry {
 	return r
 }
 
-func cloneCopy(c *host.Copy) host.Copy {
+func cloneCopy(c *journaltype.Copy) journaltype.Copy {
 	clone, _ := stored.DecodeCopy(stored.AppendCopy(nil, c)) // decoding what was just encoded cannot fail
 	clone.To.Endpoint, clone.Subscription = c.To.Endpoint, c.Subscription
 	return clone
@@ -91,7 +91,7 @@ func (d *Database) insert(replica string, e *entry) *entry {
 	return e
 }
 
-func (d *Database) insertCopy(replica string, c *host.JournalEntry) *entry {
+func (d *Database) insertCopy(replica string, c *journaltype.JournalEntry) *entry {
 	e := &entry{queue: copyQueue(c.Copy.To.Endpoint), key: c.Key, due: c.Due, copied: *c}
 	e.copied.Copy = cloneCopy(&c.Copy)
 	return d.insert(replica, e)

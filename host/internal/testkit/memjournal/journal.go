@@ -10,8 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // Address is the fake connection string of every [Database].
@@ -46,7 +48,14 @@ const (
 	CallOther        Call = "other"
 )
 
-var _ durable.Replicated = (*Journal)(nil)
+// Single has the methods of durable.Single. This package cannot import durable, because the engine's
+// tests use it and durable imports the engine.
+type Single interface {
+	journaltype.Journal
+	dlq.Counter
+	Schedule() schedule.Store
+	PostProblems(encoded []byte) error
+}
 
 // Journal is one replica's connection to a [Database]. It is safe for concurrent use.
 type Journal struct {
@@ -89,7 +98,7 @@ func (d *Database) Open(name string, link Link) *Journal {
 
 // Alone returns j as the journal of a single host, like a SQLite file. It ends the claims of all
 // earlier hosts, which must have stopped, and sends no heartbeats. Call it right after Open.
-func (j *Journal) Alone() durable.Single {
+func (j *Journal) Alone() Single {
 	d := j.db
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -101,13 +110,13 @@ func (j *Journal) Alone() durable.Single {
 		d.register(j)
 	}
 	j.view.Store(&shared.View{Lease: shared.Lease{Owner: d.replicas[0].ID}})
-	return struct{ durable.Single }{j}
+	return struct{ Single }{j}
 }
 
-// PostProblems implements [durable.Single]. It does nothing, because no tool can read this journal.
+// PostProblems implements [Single]. It does nothing, because no tool can read this journal.
 func (*Journal) PostProblems([]byte) error { return nil }
 
-// Shared implements [durable.Replicated].
+// Shared implements durable.Replicated.
 func (j *Journal) Shared() shared.Store { return j }
 
 // Close hands this replica's claims to the others. Closing twice is harmless.

@@ -12,10 +12,16 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/journaltest"
 	"github.com/longshore-go/longshore/host/localretry"
+)
+
+var (
+	_ durable.Replicated = (*memjournal.Journal)(nil)
+	_ durable.Single     = memjournal.Single(nil)
 )
 
 func TestSuite(t *testing.T) {

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Schedule implements [durable.Builtin].
+// Schedule implements durable.Builtin.
 func (j *Journal) Schedule() schedule.Store { return namedStore{j} }
 
 // namedStore implements [schedule.Store].
@@ -54,7 +54,7 @@ func (s namedStore) NextDue(ctx context.Context, endpoints []string) (map[string
 	})
 }
 
-func (s namedStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
+func (s namedStore) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
 	d := s.j.db
 	taken, err := s.j.claimEntries(ctx, func(int64) (added []*entry) {
 		for _, m := range d.namedByDue() {
@@ -63,7 +63,7 @@ func (s namedStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.Jour
 				continue
 			}
 			delete(d.named, name)
-			e := d.insertCopy(s.j.name, &host.JournalEntry{Copy: m.Copy, Due: m.Due})
+			e := d.insertCopy(s.j.name, &journaltype.JournalEntry{Copy: m.Copy, Due: m.Due})
 			e.lease = c.Now.Add(c.Lease)
 			added = append(added, e)
 			c.Bytes -= int64(m.Copy.Message.Size())

@@ -6,8 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -17,10 +16,8 @@ type outboxTx struct {
 	messages []stored.Outgoing
 }
 
-var _ durable.Tx = (*outboxTx)(nil)
-
 // Transact calls f, and commits its messages to the outbox if it returns nil.
-func (d *Database) Transact(f func(host.Tx) error) error {
+func (d *Database) Transact(f func(journaltype.Tx) error) error {
 	t := &outboxTx{nameTx: d.newNameTx()}
 	err := f(t)
 	d.mu.Lock()
@@ -36,12 +33,12 @@ func (d *Database) Transact(f func(host.Tx) error) error {
 	return nil
 }
 
-// Enqueue implements [host.Tx]. It commits the message at once, in a transaction of its own.
-func (d *Database) Enqueue(ctx context.Context, c host.Copy, delay time.Duration) error {
-	return d.Transact(func(tx host.Tx) error { return tx.Enqueue(ctx, c, delay) })
+// Enqueue implements [journaltype.Tx]. It commits the message at once, in a transaction of its own.
+func (d *Database) Enqueue(ctx context.Context, c journaltype.Copy, delay time.Duration) error {
+	return d.Transact(func(tx journaltype.Tx) error { return tx.Enqueue(ctx, c, delay) })
 }
 
-func (t *outboxTx) Enqueue(_ context.Context, c host.Copy, delay time.Duration) error {
+func (t *outboxTx) Enqueue(_ context.Context, c journaltype.Copy, delay time.Duration) error {
 	o := cloneOutgoing(&stored.Outgoing{Copy: c}) // the publisher reuses its buffers
 	if delay > 0 {
 		o.Due = time.Now().Add(delay)

@@ -68,7 +68,7 @@ type RawMessage = host.Message[[]byte]
 
 // BreakableJournal fails its writes while Broken is set.
 type BreakableJournal struct {
-	host.BatchJournal
+	host.Journal
 	Broken atomic.Bool
 }
 
@@ -76,7 +76,7 @@ func (j *BreakableJournal) Write(ctx context.Context, b host.JournalBatch) ([]st
 	if j.Broken.Load() {
 		return nil, ErrBroken
 	}
-	return j.BatchJournal.Write(ctx, b)
+	return j.Journal.Write(ctx, b)
 }
 
 // FullDiskJournal fails its writes of local retries while Full is on.
@@ -148,7 +148,7 @@ func StopAtOnce(t *testing.T, s *Service) {
 
 func NewBreakableJournal(t *testing.T) *BreakableJournal {
 	t.Helper()
-	return &BreakableJournal{BatchJournal: OpenSQLite(t)}
+	return &BreakableJournal{Journal: OpenSQLite(t)}
 }
 
 // ServeDelaying starts a host whose handler republishes each message from "orders" to "later",
