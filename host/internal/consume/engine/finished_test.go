@@ -87,7 +87,8 @@ func (b *fixture) checkTally(c settlement.Counters) {
 		if f.Lost {
 			told.Lost++
 		}
-		if f.Over {
+		// A snoozed delivery has run. It is over the limit if a duplicate has used the last attempt meanwhile.
+		if f.Over && f.Delivery.Snoozes == 0 {
 			over++
 		}
 	}
