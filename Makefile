@@ -178,7 +178,7 @@ generate: ## regenerate protocol code, the service file schema and the generated
 	$(PURE) $(GO) generate ./...
 
 .PHONY: baseline
-baseline: ## record the API, protocol and stored files of RELEASE, a tag or commit (needs PostgreSQL)
+baseline: ## record the protocol and stored files of RELEASE, a tag or commit (needs PostgreSQL)
 	@GO='$(GO)' ./tools/baseline.sh $(BUF) '$(RELEASE)'
 
 .PHONY: release-check

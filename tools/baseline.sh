@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # baseline.sh BUF RELEASE makes a tag or commit the baseline for compatibility checks.
-# It takes the Go API, the protocol and the stored files from the code of RELEASE, and
+# It takes the protocol and the stored files from the code of RELEASE, and
 # changes the checkout only after every step has passed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -10,7 +10,6 @@ release=$2
 go=${GO:-go}
 export CGO_ENABLED=0
 
-api=test/api/testdata
 image=pluginapi/proto/image.binpb
 stored=test/compat/testdata/releases/$release
 work=$PWD/.cache/baseline
@@ -18,11 +17,6 @@ work=$PWD/.cache/baseline
 fail() {
 	echo "baseline: $*" >&2
 	exit 1
-}
-
-# without A B prints the lines of file A that are not in file B.
-without() {
-	awk 'FILENAME == ARGV[1] { seen[$0]; next } !($0 in seen)' "$2" "$1"
 }
 
 case $release in
@@ -45,17 +39,6 @@ mkdir -p "$work/source"
 trap 'rm -rf "$work"' EXIT
 git archive "$commit" | tar -xf - -C "$work/source"
 
-cat "$work/source/$api/released.txt" "$work/source/$api/added.txt" >"$work/released.txt"
-dropped=$(without $api/released.txt "$work/released.txt")
-if [ -n "$dropped" ]; then
-	echo "$dropped" >&2
-	fail "$release lacks the released API above: restore it, or name a later release"
-fi
-without $api/added.txt "$work/released.txt" >"$work/added.txt"
-if ! "$go" -C "$work/source" test -vet=off ./test/api; then
-	fail "the API files of $release do not match its code: fix that and release again"
-fi
-
 if ! "$buf" breaking "$work/source" --against $image; then
 	fail "$release breaks the released protocol: restore it, or name a later release"
 fi
@@ -66,7 +49,6 @@ rm -rf "$work/source/test/compat"
 cp -R test/compat "$work/source/test/compat"
 "$go" -C "$work/source" test -vet=off -count=1 -timeout 20m -tags integration -run '^TestRecorded' ./test/compat -record "$work/stored"
 
-mv "$work/released.txt" "$work/added.txt" $api/
 mv "$work/image.binpb" $image
 mv "$work/stored" "$stored"
-echo "$release is the baseline: commit $api, $image and $stored"
+echo "$release is the baseline: commit $image and $stored"

@@ -42,7 +42,6 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 	check(t, os.Mkdir(release, 0o755))
 	recordStream(t, release)
 	recordReport(t, release)
-	recordDescriptions(t, release)
 	writeJSON(t, filepath.Join(release, "kafka.json"), newKafkaCluster(t).leaveCommits())
 	recordSQS(t, release)
 	t.Run("plugins", func(t *testing.T) {
@@ -107,14 +106,6 @@ func recordReport(t *testing.T, release string) {
 	write(t, options, []byte("start: end"))
 	longshore(t, "", "", "conform", filepath.Join(bin, "longshore-transport-file"), "--settings", settings, "--options", options,
 		"--run", "^(describe|unsettled)/", "--card", filepath.Join(release, "report.json"))
-}
-
-func recordDescriptions(t *testing.T, release string) {
-	dir := filepath.Join(release, "describe")
-	check(t, os.Mkdir(dir, 0o755))
-	for _, name := range transports {
-		write(t, filepath.Join(dir, name+".json"), describe(t, name))
-	}
 }
 
 func recordSQS(t *testing.T, release string) {

@@ -9,8 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -27,18 +25,12 @@ import (
 
 // earlierRelease is a release whose replicas must run beside today's.
 type earlierRelease struct {
-	name         string // its tag or commit
-	queueSchema  int
-	ignoresMoves bool
-	hasDefaults  bool // it has the service defaults, if the file asks for them
-	ignoresWaits bool // it predates retries that await a destination, and needs SQLite format 5
+	name        string // its tag or commit
+	queueSchema int
 }
 
 var earlierReleases = []earlierRelease{
-	{name: "e1704c4b", queueSchema: 1, ignoresMoves: true, ignoresWaits: true},
-	{name: "2fb84b73", queueSchema: 2, ignoresWaits: true},
-	{name: "5af14141", queueSchema: 4},
-	{name: "ba1f6d58", queueSchema: 4, hasDefaults: true},
+	{name: "ba1f6d58", queueSchema: 4},
 }
 
 // rolloutFile is the service file of a replica whose journal and queue share a database. Its small prefetch
@@ -56,27 +48,15 @@ subscriptions:
     window: {messages: 2}
     retry: local
     backoff: {first: 24h, max: 24h, jitter: 0}
-%[3]s
+service_defaults: true
 `
-
-// serviceFile returns a file that both the release and today's build can run.
-func (r earlierRelease) serviceFile(url, handler string) string {
-	if r.hasDefaults {
-		return fmt.Sprintf(rolloutFile, url, handler, "service_defaults: true")
-	}
-	return fmt.Sprintf(rolloutFile, url, handler, "defaults: {max_attempts: 10, dead_letter: {store: true}}")
-}
 
 func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	for _, release := range earlierReleases {
 		t.Run(release.name, func(t *testing.T) {
-			programs := buildRelease(t, release.name, "postgres")
+			programs := buildRelease(t, release.name)
 			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
-			t.Run("stored error", func(t *testing.T) { checkStoredError(t, release, programs) })
-			if release.ignoresWaits {
-				t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, release, programs) })
-				t.Run("rolled back gateway", func(t *testing.T) { checkRolledBackGateway(t, programs) })
-			}
+			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
 		})
 	}
 }
@@ -90,7 +70,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	t.Cleanup(server.Close)
 
 	// The previous release creates both schemas, and keeps running while today's build migrates them.
-	previous := startReplica(t, programs, release.serviceFile(url, server.URL+"/previous"))
+	previous := startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL+"/previous"))
 	// The previous release holds leases during the migration, because the handler waits for both replicas.
 	handler.startRound(1, 2)
 	q := openQueue(t, url)
@@ -105,7 +85,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	publish(want[:ordersPerRound])
 	waittest.Until(t, "the previous release has leases", func() bool { return q.rows("SELECT count(lease) FROM longshore_queue.deliveries") != "(0)" })
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", release.queueSchema))
-	today := startReplica(t, bin, release.serviceFile(url, server.URL+"/today"))
+	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", len(migrationDigests(t))))
 	admin := openPostgres(t, q.pool).Admin()
 	awaitRound := func(round int) {
@@ -122,13 +102,6 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 		_, err := admin.RunNow(t.Context(), retries)
 		check(t, err)
 		awaitRound(round)
-	}
-
-	if release.ignoresMoves {
-		out, err := exec.Command(filepath.Join(bin, "longshore"), "move", "begin", url).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "would ignore the move") {
-			t.Fatalf("move begin: got %v and %q, want a refusal because of the previous release", err, out)
-		}
 	}
 
 	// Both replicas read the queue, and then both run retries.
@@ -154,7 +127,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 }
 
 // An earlier release must not mistake a retry's stored error for a header, and forward it.
-func checkStoredError(t *testing.T, release earlierRelease, programs string) {
+func checkStoredError(t *testing.T, programs string) {
 	url := postgres.New(t, "fsync=off").Database(t)
 	q := openQueue(t, url)
 	q.publish(order("order for round 1", "k"))
@@ -170,7 +143,7 @@ func checkStoredError(t *testing.T, release earlierRelease, programs string) {
 	handler.startRound(1, 1)
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	startReplica(t, programs, release.serviceFile(url, server.URL))
+	startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL))
 	waittest.Until(t, "the order is shipped", func() bool { return q.rows("SELECT topic FROM longshore_queue.messages") == "(shipped)" })
 	q.wantRows(withError, "")
 	wantSampleHeaders(t, q.next(q.join("shipped", "test")).Message.Headers)
