@@ -12,7 +12,7 @@
 //
 // # Caveats
 //
-// Prefer the rules in package host for retries, dead letters, backoff, handler
+// Use the rules in package host for retries, dead letters, backoff, handler
 // timeouts and per-subscription rate limits. They do not depend on ordering.
 package middleware
 

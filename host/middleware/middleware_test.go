@@ -36,64 +36,6 @@ func TestRecover(t *testing.T) {
 	})
 }
 
-func TestTimeout(t *testing.T) {
-	var log recorder
-	bubble(t, func(s *service) {
-		host.Handle(s.in.Subscription("orders"), func(ctx context.Context, m *raw) error {
-			began := time.Now()
-			select {
-			case <-ctx.Done():
-			case <-time.NewTimer(time.Hour).C:
-			}
-			log.add("%v %v", time.Since(began), context.Cause(ctx))
-			return nil
-		}, host.Middleware(middleware.Timeout(3*time.Second)))
-	}, func(t *testing.T, s *service) {
-		s.broker.Deliver("orders", hosttest.Text("one"))
-		s.Wait()
-		wantText(t, &log, "[3s context deadline exceeded]")
-	})
-}
-
-// Subscriptions can share one limiter. If waiting for the limiter fails, that counts as a failed attempt.
-func TestRateLimit(t *testing.T) {
-	var log recorder
-	var began time.Time
-	bubble(t, func(s *service) {
-		limit := middleware.RateLimit(rate.NewLimiter(1, 1))
-		for _, name := range []string{"a", "b"} {
-			host.Handle(s.in.Subscription(name), func(_ context.Context, m *raw) error {
-				log.add("%v", time.Since(began))
-				return nil
-			}, host.Middleware(limit))
-		}
-	}, func(t *testing.T, s *service) {
-		began = time.Now()
-		s.broker.Deliver("a", hosttest.Text("1"), hosttest.Text("2"))
-		s.broker.Deliver("b", hosttest.Text("3"))
-		s.Wait()
-		wantText(t, &log, "[0s 1s 2s]")
-	})
-
-	t.Run("limiter fails", func(t *testing.T) {
-		bubble(t, func(s *service) {
-			host.Handle(s.in.Subscription("orders"), func(context.Context, *raw) error { return nil },
-				host.MaxAttempts(1), host.Middleware(middleware.RateLimit(failingLimiter{})))
-		}, func(t *testing.T, s *service) {
-			s.broker.Deliver("orders", hosttest.Text("one"))
-			s.Wait()
-			if vs := fmt.Sprint(s.broker.Verdicts("orders")); vs != "[1 reject]" {
-				t.Errorf("got %s, want a failed attempt", vs)
-			}
-		})
-	})
-}
-
-// failingLimiter is a rate limiter whose Wait always fails.
-type failingLimiter struct{}
-
-func (failingLimiter) Wait(context.Context) error { return errors.New("full") }
-
 // The correlation ID of an incoming message is copied, through the context, to the handler's publishes.
 func TestCorrelationID(t *testing.T) {
 	var log recorder
@@ -138,8 +80,7 @@ func TestPublishing(t *testing.T) {
 	}
 	var slow, failing *host.Publisher[string]
 	bubble(t, func(s *service) {
-		slow = host.To[string](s.host, s.in.To("out"), host.PublishMiddleware(
-			middleware.PublishTimeout(1500*time.Millisecond), middleware.PublishRateLimit(limit)))
+		slow = host.To[string](s.host, s.in.To("out"), host.PublishMiddleware(middleware.PublishRateLimit(limit)))
 		failing = host.To[string](s.host, s.in.To("out"), host.PublishMiddleware(middleware.PublishRecover(), boom))
 		host.Handle(s.in.Subscription("orders"), func(context.Context, *raw) error { return nil })
 	}, func(t *testing.T, s *service) {
@@ -150,7 +91,9 @@ func TestPublishing(t *testing.T) {
 		}
 		limit.SetBurst(1)
 		limit.SetLimit(rate.Every(time.Minute))
-		_, err := slow.Publish(t.Context(), "x")
+		short, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := slow.Publish(short, "x")
 		var e *host.PublishError
 		if !errors.As(err, &e) || e.MaybeSent {
 			t.Errorf("got %v, want a publish that was not sent", err)
@@ -166,8 +109,6 @@ func TestPublishing(t *testing.T) {
 
 func TestInvalidArgumentsFailStartup(t *testing.T) {
 	for name, m := range map[string]func(host.Next) host.Next{
-		"a timeout of 0": middleware.Timeout(0),
-		"no limiter":     middleware.RateLimit(nil),
 		"no ID header":   middleware.Deduplicate("", 1, time.Second),
 		"zero capacity":  middleware.Deduplicate("message-id", 0, time.Second),
 		"zero retention": middleware.Deduplicate("message-id", 1, 0),
@@ -184,23 +125,18 @@ func TestInvalidArgumentsFailStartup(t *testing.T) {
 			}
 		})
 	}
-	for name, m := range map[string]func(host.PublishNext) host.PublishNext{
-		"a timeout of 0": middleware.PublishTimeout(0),
-		"no limiter":     middleware.PublishRateLimit(nil),
-	} {
-		t.Run("publishing, "+name, func(t *testing.T) {
-			b := hosttest.NewBroker()
-			h := host.New(b.Replace(), hosttest.Logger(t))
-			in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
-			host.Handle(in.Subscription("orders"), func(context.Context, *raw) error { return nil })
-			host.To[string](h, in.To("out"), host.PublishMiddleware(m))
-			var e *host.StartError
-			if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
-				!strings.Contains(e.Findings[0].Message, "panicked during setup: middleware.") {
-				t.Errorf("got %v, want one finding that names the middleware", err)
-			}
-		})
-	}
+	t.Run("no limiter", func(t *testing.T) {
+		b := hosttest.NewBroker()
+		h := host.New(b.Replace(), hosttest.Logger(t))
+		in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
+		host.Handle(in.Subscription("orders"), func(context.Context, *raw) error { return nil })
+		host.To[string](h, in.To("out"), host.PublishMiddleware(middleware.PublishRateLimit(nil)))
+		var e *host.StartError
+		if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
+			!strings.Contains(e.Findings[0].Message, "panicked during setup: middleware.") {
+			t.Errorf("got %v, want one finding that names the middleware", err)
+		}
+	})
 }
 
 func TestDeduplicate(t *testing.T) {

@@ -6,10 +6,16 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
-	"time"
 
 	"github.com/longshore-go/longshore/host"
 )
+
+// Limiter is a rate limiter, such as *rate.Limiter from golang.org/x/time/rate.
+type Limiter interface {
+	// Wait blocks until one event is allowed. It returns an error if ctx is done
+	// first.
+	Wait(ctx context.Context) error
+}
 
 func failPublishSetup(format string, args ...any) func(host.PublishNext) host.PublishNext {
 	return func(host.PublishNext) host.PublishNext { panic(fmt.Sprintf(format, args...)) }
@@ -30,26 +36,8 @@ func PublishRecover() func(host.PublishNext) host.PublishNext {
 	}
 }
 
-// PublishTimeout cancels a publish's context after d, which ends the wait for
-// capacity or confirmation. A publish that timed out may still have been sent.
-//
-// Deprecated: Use [host.PublishTimeout] for a publisher, or [host.WithTimeout] for one message.
-func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
-	if d <= 0 {
-		return failPublishSetup("middleware.PublishTimeout: invalid timeout %v; use a positive duration", d)
-	}
-	return func(next host.PublishNext) host.PublishNext {
-		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
-			ctx, cancel := context.WithTimeout(ctx, d)
-			defer cancel()
-			return next(ctx, o)
-		}
-	}
-}
-
-// PublishRateLimit waits for l before each publish. Publishers and subscriptions
-// may share a limiter. If l returns an error, the publish fails and nothing is
-// sent.
+// PublishRateLimit waits for l before each publish. Publishers may share a limiter.
+// If l returns an error, the publish fails and nothing is sent.
 func PublishRateLimit(l Limiter) func(host.PublishNext) host.PublishNext {
 	if l == nil {
 		return failPublishSetup("middleware.PublishRateLimit: the limiter is nil; pass one")
