@@ -71,7 +71,7 @@ func linked(t *testing.T, folders ...string) []string {
 }
 
 func TestHostAndSDKLinkNoBrokerDatabaseOrTelemetryLibrary(t *testing.T) {
-	for _, dep := range linked(t, "host", "host/hosttest", "pluginapi", "pluginapi/inproc") {
+	for _, dep := range linked(t, "host", "host/hosttest", "pluginapi") {
 		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "pgx", "database/sql", "opentelemetry", "prometheus", module + "plugins/"} {
 			if strings.Contains(dep, banned) {
 				t.Errorf("%s is linked", dep)
@@ -200,7 +200,7 @@ var foreign = regexp.MustCompile(`google\.golang\.org/grpc|hashicorp/|/internal/
 
 // No public package may export a type of gRPC or go-plugin. Nor may core or host export internal types.
 func TestNoForeignTypesAreExported(t *testing.T) {
-	for _, pkg := range []string{"core", "pluginapi", "pluginapi/inproc", "host", "host/hosttest"} {
+	for _, pkg := range []string{"core", "pluginapi", "host", "host/hosttest"} {
 		files, err := filepath.Glob(filepath.Join("../..", filepath.FromSlash(pkg), "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %v", pkg, err)
@@ -217,7 +217,7 @@ func TestNoForeignTypesAreExported(t *testing.T) {
 			for _, d := range f.Decls {
 				for _, used := range exported(d) {
 					path, ok := names[used]
-					if ok && strings.HasPrefix(pkg, "pluginapi") && strings.HasPrefix(path, module) {
+					if ok && pkg == "pluginapi" && strings.HasPrefix(path, module) {
 						continue // pluginapi exposes internal types only for the host and inproc to share
 					}
 					if ok {

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/inproc"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/pluginapi/inproc"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/kafka"
 	"github.com/longshore-go/longshore/plugins/mqtt"

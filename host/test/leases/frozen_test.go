@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/plugin/inproc"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
-	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
 // frozenHost is a fake host that sends protocol frames directly. Freezing a real host would also
