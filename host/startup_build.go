@@ -20,7 +20,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/relay"
 	"github.com/longshore-go/longshore/internal/hostlink"
-	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
@@ -72,7 +71,6 @@ func (a *attachedEndpoint) build() {
 		Failed:       a.onFailure,
 	})
 	caps := convert.ToPublishing(a.spec.GetPublishing())
-	caps.Dedups = caps.Dedups && !fallback.HasFalseDuplicates(a.initialPlugin.Description())
 	a.initialPlugin, a.window = nil, a.supervisor.Window()
 	a.requests.capacity.maxMessages, a.requests.capacity.maxBytes = maxRequests, maxRequestBytes
 	r.durable.AddEndpoint(durable.Endpoint{

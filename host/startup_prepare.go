@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
-	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/plugin/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -153,7 +152,7 @@ func (a *attachedEndpoint) startPlugin(ctx context.Context) []Finding {
 	if err != nil {
 		return a.errorFindings("Plugin", err)
 	}
-	a.initialPlugin, a.spec = g, fallback.Description(g.Description())
+	a.initialPlugin, a.spec = g, g.Description()
 	a.eventPrefix = a.chooseEventPrefix()
 	a.log = a.log.With("plugin", a.plugin())
 	a.settings = convertToSchema(a.config.settings, a.settings, a.spec.GetSettingsSchema())
@@ -284,7 +283,6 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 	}
 	for i, r := range report.GetRegistrations() {
 		s := a.subs[i]
-		fallback.CompleteReport(a.initialPlugin.Description(), s.options, r)
 		s.profiles = convert.ToProfiles(r.GetProfiles())
 		s.profileNames = r.GetProfileNames()
 		s.queues, s.group, s.temporary = r.GetQueues(), r.Group, r.GetTemporary()

@@ -306,21 +306,3 @@ func TestOutboxMessageKeepsItsOwnDedupIDWhenItIsResent(t *testing.T) {
 		}
 	})
 }
-
-func TestOutboxGivesNoDedupIDToAPluginThatConfirmsFalseDuplicates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		db, q, ids := memjournal.New(), rig.NewQueues(), make(chan string, 1)
-		rig.Outbox{T: t, DB: db}.Commit(rig.Dest("out", "events"), "x")
-		q.Name, q.Publishing.Dedups = "nats", true
-		q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
-			ids <- m.DedupID
-			return nil
-		}
-		s := rig.NewService(host.WithJournal(db.Open("a", nil)))
-		s.Endpoint("out", host.Plugin{Name: "nats", InProcess: q}, nil)
-		s.Serve(t)
-		if id := <-ids; id != "" {
-			t.Errorf("got the ID %q, want none", id)
-		}
-	})
-}

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/plugin/fallback"
 )
 
 // checkSetup runs short probes to find mistakes in the subject that would make many
@@ -44,7 +43,7 @@ func probeParallel(first, second *Trial) error {
 	var settings struct {
 		ClientID string `json:"client_id"`
 	}
-	identity := fallback.Description(first.Info.Describe).GetTools().GetIdentity()
+	identity := first.Info.Describe.GetTools().GetIdentity()
 	if slices.Contains(identity, "client_id") && json.Unmarshal(first.Settings, &settings) == nil && settings.ClientID != "" {
 		return &SubjectError{Field: "settings", Reason: "parallel cases would share one session", Fix: `use client_id: "{case}"`}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/hostlink"
-	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -59,6 +58,9 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 	}
 	c := &Client{target: t, endpoint: e, log: slog.New(quietHandler{log.Handler()})}
 	d := c.describe(ctx)
+	if c.startErr != nil {
+		return c, nil
+	}
 	settings, options, err := t.resolve(e, d)
 	if err != nil {
 		return nil, err
@@ -79,7 +81,7 @@ func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 	described := hostlink.Of(h).Checked().View[c.target.Endpoint].Description
 	if described == nil {
 		c.startErr = err
-		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
+		return nil
 	}
 	return described // ignore err, which may be about settings that the command line supplies later
 }

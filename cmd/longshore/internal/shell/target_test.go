@@ -11,18 +11,41 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/inproc"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file"
+	"github.com/longshore-go/longshore/plugins/kafka"
+	"github.com/longshore-go/longshore/plugins/mqtt"
+	"github.com/longshore-go/longshore/plugins/nats"
+	"github.com/longshore-go/longshore/plugins/pulsar"
+	"github.com/longshore-go/longshore/plugins/rabbitmq"
+	"github.com/longshore-go/longshore/plugins/zmq"
 )
 
 type values = map[string]any
 
-func resolveForOldPlugin(t Target) (settings, options values, err error) {
-	e, err := t.endpoint()
+var bundled = map[string]func() pluginapi.Transport{
+	"file": file.New, "kafka": kafka.New, "mqtt": mqtt.New, "nats": nats.New, "pulsar": pulsar.New, "rabbitmq": rabbitmq.New, "zmq": zmq.New,
+}
+
+// resolve resolves a target with the description of its bundled transport. Any other transport declares nothing.
+func resolve(t *testing.T, target Target) (settings, options values, err error) {
+	t.Helper()
+	e, err := target.endpoint()
 	if err != nil {
 		return nil, nil, err
 	}
-	return t.resolve(e, fallback.Description(&transportpb.DescribeResponse{Name: e.Transport}))
+	newTransport, ok := bundled[e.Transport]
+	if !ok {
+		return target.resolve(e, &transportpb.DescribeResponse{Name: e.Transport})
+	}
+	g, err := inproc.New(newTransport(), inproc.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.End(t.Context())
+	return target.resolve(e, g.Description())
 }
 
 func TestSubUsesTheWatchThatATransportDeclares(t *testing.T) {
@@ -43,7 +66,7 @@ func TestSubUsesTheWatchThatATransportDeclares(t *testing.T) {
 }
 
 func TestTargetsAvoidTheRunningService(t *testing.T) {
-	file, err := config.Parse("service.yaml", []byte(`
+	service, err := config.Parse("service.yaml", []byte(`
 endpoints:
   mqtt: {transport: mqtt, settings: {url: u, client_id: a, clean_start: false, session_expiry: 1h, will: {topic: t}}}
   pulsar: {transport: pulsar, settings: {producer_name: a}}
@@ -88,7 +111,7 @@ subscriptions:
 		{endpoint: "nope", mode: Send, refusal: "use file or mqtt"},
 	} {
 		t.Run(tt.endpoint, func(t *testing.T) {
-			got, _, err := resolveForOldPlugin(Target{File: file, Endpoint: tt.endpoint, Mode: tt.mode, Settings: tt.set, Timeout: time.Second})
+			got, _, err := resolve(t, Target{File: service, Endpoint: tt.endpoint, Mode: tt.mode, Settings: tt.set, Timeout: time.Second})
 			if tt.refusal != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.refusal) {
 					t.Errorf("got %v, want %q", err, tt.refusal)
@@ -118,7 +141,7 @@ func TestSubTakesNoMessagesFromAGroupUnlessAsked(t *testing.T) {
 		{"rabbitmq", "/eu/orders", Watch, nil, nil},
 		{"rabbitmq", "orders", Consume, nil, values{}},
 	} {
-		_, got, err := resolveForOldPlugin(Target{Endpoint: tt.transport, Name: tt.name, Mode: tt.mode, Options: tt.options})
+		_, got, err := resolve(t, Target{Endpoint: tt.transport, Name: tt.name, Mode: tt.mode, Options: tt.options})
 		if diff := cmp.Diff(got, tt.want); diff != "" || errors.Is(err, errWouldConsume) != (tt.want == nil) {
 			t.Errorf("%+v: got error %v, options (-got +want):\n%s", tt, err, diff)
 		}
