@@ -53,8 +53,6 @@ type subscription struct {
 	paused   bool // the last state set on the Pauser; used only by the goroutine that reads requests
 	canSeek  bool
 
-	acceptsHandover bool // the host supports Handover messages
-
 	ctx    context.Context //nolint:containedctx // passed to the transport; canceled when the stream ends
 	cancel context.CancelFunc
 
@@ -124,7 +122,7 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 		return err
 	}
 	defer s.unregister(r.Start.GetRegistration().GetId(), sub)
-	health := s.supervision.watch(sub, r.Start)
+	health := s.supervision.watch(sub, r.Start.GetRegistration().GetId())
 	defer health.close() // must run before unregister, which allows the subscription to be reopened
 	return sub.run()
 }
@@ -144,7 +142,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, start *tran
 		server: s, stream: stream, sendCopiesData: link.CopiesDeliveries(stream),
 		log:    s.log.With("subscription", reg.Name),
 		label:  fmt.Sprintf("subscription %q of transport %s", reg.Name, d.spec.Name),
-		ledger: ledger.New(0), acceptsHandover: start.GetAcceptsHandover(),
+		ledger: ledger.New(0),
 
 		wakeReceiver:  make(chan struct{}, 1),
 		wakeSettler:   make(chan struct{}, 1),

@@ -5,7 +5,6 @@ package pluginapi
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/guard"
@@ -17,10 +16,8 @@ const statsInterval = time.Second
 
 // subscriptionHealth reports one subscription's statistics and problem on the Supervise stream.
 type subscriptionHealth struct {
-	supervision    *supervision
-	id             uint32
-	name           string
-	acceptsProblem bool // the host supports the field SubscriptionStats.problem
+	supervision *supervision
+	id          uint32
 
 	// The supervision's lock guards these fields.
 	stats   Stats
@@ -29,9 +26,8 @@ type subscriptionHealth struct {
 }
 
 // watch starts to report the health of sub. The caller must close the result.
-func (s *supervision) watch(sub *subscription, start *transportpb.SubscribeStart) *subscriptionHealth {
-	r := start.GetRegistration()
-	h := &subscriptionHealth{supervision: s, id: r.GetId(), name: r.GetName(), acceptsProblem: start.GetAcceptsProblem()}
+func (s *supervision) watch(sub *subscription, id uint32) *subscriptionHealth {
+	h := &subscriptionHealth{supervision: s, id: id}
 	if source := sub.features.problems; source != nil {
 		_ = guard.Transport(sub.log, "ReportProblem", func() { source.ReportProblem(h.reportProblem) }) // ignore a panic, which the guard has logged
 	}
@@ -82,7 +78,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	if h.closed || stats == h.stats && problem == h.problem {
 		return
 	}
-	s, problemChanged := h.supervision, problem != h.problem
+	s := h.supervision
 	h.stats, h.problem = stats, problem
 	m := &transportpb.SubscriptionStats{
 		Registration: h.id, Uncommitted: uint64(max(stats.Uncommitted, 0)), Problem: problem,
@@ -98,13 +94,4 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	}
 	s.stats[h.id] = m
 	s.signal()
-	if h.acceptsProblem || !problemChanged {
-		return
-	}
-	// An older host ignores per-subscription problems. Report the link as down, so that it becomes unready.
-	s.down = slices.DeleteFunc(s.down, func(other *subscriptionHealth) bool { return other == h })
-	if problem != "" {
-		s.down = append(s.down, h)
-	}
-	s.queueLinkState()
 }

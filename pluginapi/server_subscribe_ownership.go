@@ -18,9 +18,6 @@ import (
 const (
 	// defaultHandoverTimeout applies to a handover whose context has no deadline.
 	defaultHandoverTimeout = time.Minute
-	// blindHandoverTimeout limits a handover if the host does not accept Handover messages. Such a host
-	// keeps starting messages from the scopes being handed over, so a longer wait would gain little.
-	blindHandoverTimeout = time.Second
 	// confirmTimeout limits a call of ConfirmOwnership.
 	confirmTimeout = 5 * time.Second
 )
@@ -76,9 +73,6 @@ func (sub *subscription) handOver(ctx context.Context, scopes []string) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
 	}
-	if !sub.acceptsHandover {
-		timeout = min(timeout, blindHandoverTimeout)
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(sub.ctx, cancel)()
@@ -106,7 +100,7 @@ func (r *receiver) beginHandover(ctx context.Context, scopes []string) []uint64 
 	sub := r.sub
 	r.pending = slices.DeleteFunc(r.pending, func(d Delivery) bool { return slices.Contains(scopes, d.Scope) })
 	deadline, _ := ctx.Deadline()
-	if left := time.Until(deadline); sub.acceptsHandover && left > 0 {
+	if left := time.Until(deadline); left > 0 {
 		handover := &transportpb.Handover{Timeout: int64(left)}
 		for _, scope := range scopes {
 			handover.Scopes = append(handover.Scopes, convert.ValidUTF8(scope))

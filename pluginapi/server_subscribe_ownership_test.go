@@ -35,9 +35,8 @@ func (g *groupQueue) ConfirmOwnership(ctx context.Context) (time.Duration, error
 
 // groupSetup describes a subscription to a groupQueue.
 type groupSetup struct {
-	oldHost bool                              // the host does not accept handovers
-	caps    core.Capabilities                 // default: fullCapabilities
-	wrap    func(s Subscription) Subscription // optional
+	caps core.Capabilities                 // default: fullCapabilities
+	wrap func(s Subscription) Subscription // optional
 
 	ignoresRoom bool // Receive returns more than the window allows
 }
@@ -65,9 +64,7 @@ func (setup groupSetup) run(t *testing.T, test func(t *testing.T, g *groupQueue,
 			}
 			return g
 		}
-		st := serve(t, tr).connect().start(&transportpb.SubscribeStart{
-			Registration: &transportpb.Registration{Name: "q"}, AcceptsHandover: !setup.oldHost,
-		})
+		st := serve(t, tr).connect().start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "q"}})
 		st.wait("Started", func() bool { return st.started != nil })
 		test(t, g, st)
 	})
@@ -197,18 +194,6 @@ func TestHandoverWorksAfterIntakeHasStopped(t *testing.T) {
 		wantWaiting(t, result)
 		st.settle(ack(1))
 		wantResult(t, result, nil, 0)
-	})
-}
-
-func TestHandoverWaitsBrieflyAndSilentlyForAnOldHost(t *testing.T) {
-	groupSetup{oldHost: true}.run(t, func(t *testing.T, g *groupQueue, st *stream) {
-		g.deliver(st, "a", "b")
-		result := g.beginHandover("a")
-		wantWaiting(t, result)
-		st.settle(ack(1))
-		wantResult(t, result, nil, 0)
-		wantResult(t, g.beginHandover("b"), context.DeadlineExceeded, time.Second)
-		st.wantOrder("deliveries")
 	})
 }
 

@@ -47,16 +47,13 @@ type supervision struct {
 	resume           []byte                 // the latest resume state
 	resumeSent       bool                   // the host has the latest resume state
 
-	stats      map[uint32]*transportpb.SubscriptionStats // stats not yet sent, by registration id
-	connection LinkState                                 // the connection state that the transport last reported
-	down       []*subscriptionHealth                     // failing subscriptions, oldest first; reported as a down link to older hosts
+	stats map[uint32]*transportpb.SubscriptionStats // stats not yet sent, by registration id
 }
 
 func (s *supervision) init(log *slog.Logger) {
 	s.wake, s.log = make(chan struct{}, 1), log
 	s.lost.changed = make(chan struct{}, 1)
 	s.stats = make(map[uint32]*transportpb.SubscriptionStats)
-	s.connection.Up = true
 }
 
 func (s *supervision) signal() {
@@ -66,17 +63,6 @@ func (s *supervision) signal() {
 func (s *supervision) reportLinkState(st LinkState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.connection = st
-	s.queueLinkState()
-}
-
-// queueLinkState queues the current link state for the host. The caller holds s.mu.
-func (s *supervision) queueLinkState() {
-	st := s.connection
-	if st.Up && len(s.down) > 0 {
-		newest := s.down[len(s.down)-1]
-		st = LinkState{Reason: "read " + newest.name + ": " + newest.problem}
-	}
 	s.lastLinkState = &transportpb.LinkState{Up: st.Up, Reason: reasonText(st.Reason)}
 	s.queuedLinkStates = append(s.queuedLinkStates, s.lastLinkState)
 	if len(s.queuedLinkStates) > maxQueuedEvents {

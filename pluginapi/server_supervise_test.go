@@ -140,46 +140,33 @@ type problemSubscription struct {
 
 func (s problemSubscription) ReportProblem(report func(error)) { s.reports <- report }
 
-func TestSubscriptionProblemTakesTheLinkDownOnlyForAnOlderHost(t *testing.T) {
-	for _, test := range []struct {
-		name             string
-		accepts          bool
-		down, up, closed []string
-	}{
-		{"current host", true, []string{`problem "gone"`}, []string{"link true "}, []string{`problem ""`}},
-		{"older host", false, []string{"link false read a: gone", `problem "gone"`}, []string{"link false read a: gone"}, []string{"link true ", `problem ""`}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			tr, reports := newQueueTransport(fullCapabilities()), make(chan func(error), 1)
-			tr.spec.LinkStates = true
-			tr.wrap = func(s Subscription) Subscription { return problemSubscription{s, reports} }
-			b := serve(t, tr).connect()
-			w := b.supervise()
-			expect := func(events ...string) {
-				t.Helper()
-				for _, want := range events {
-					if got := w.next(); got != want {
-						t.Fatalf("got %s, want %s", got, want)
-					}
-				}
-			}
-			st := b.start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "a"}, AcceptsProblem: test.accepts})
-			report := waittest.Receive(t, reports)
-			report(errors.New("gone"))
-			expect(test.down...)
-			tr.report(LinkState{Reason: "cut"})
-			expect("link false cut")
-			tr.report(LinkState{Up: true})
-			expect(test.up...)
-			st.cancel()
-			expect(test.closed...)
-			report(errors.New("too late"))
-			tr.keep([]byte("last"))
-			expect("resume last")
-			w.beat(1)
-			expect("beat 1")
-		})
+func TestSubscriptionProblemLeavesTheLinkUp(t *testing.T) {
+	tr, reports := newQueueTransport(fullCapabilities()), make(chan func(error), 1)
+	tr.spec.LinkStates = true
+	tr.wrap = func(s Subscription) Subscription { return problemSubscription{s, reports} }
+	b := serve(t, tr).connect()
+	w := b.supervise()
+	expect := func(want string) {
+		t.Helper()
+		if got := w.next(); got != want {
+			t.Fatalf("got %s, want %s", got, want)
+		}
 	}
+	st := b.start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "a"}})
+	report := waittest.Receive(t, reports)
+	report(errors.New("gone"))
+	expect(`problem "gone"`)
+	tr.report(LinkState{Reason: "cut"})
+	expect("link false cut")
+	tr.report(LinkState{Up: true})
+	expect("link true ")
+	st.cancel()
+	expect(`problem ""`)
+	report(errors.New("too late"))
+	tr.keep([]byte("last"))
+	expect("resume last")
+	w.beat(1)
+	expect("beat 1")
 }
 
 func TestLogLevelFollowsTheHost(t *testing.T) {

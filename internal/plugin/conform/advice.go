@@ -30,7 +30,7 @@ const (
 	fixOutage     = "If a verdict cannot reach the broker, answer FAILED with a transient fault."
 	fixOvercounts = "Declare overcounts, or return such messages to the source without counting the delivery."
 	fixUnknownID  = "Answer verdicts for unknown ids, including 0, with STALE and keep the stream open."
-	fixHandover   = "Send handover only if start has accepts_handover. Then deliver nothing from its scopes until their deliveries are settled or voided."
+	fixHandover   = "After sending handover, deliver nothing from its scopes until their deliveries are settled or voided."
 	fixOwnership  = "Answer each confirm_ownership with one ownership message, which has either a positive valid_for or a fault."
 	fixReceipts   = "Send exactly one receipt for each published message, with that message's id."
 

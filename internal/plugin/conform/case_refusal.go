@@ -96,7 +96,6 @@ func casePublishWhileRefused(t *Trial, failure Switch, when string) {
 
 func caseProblemClears(t *Trial) {
 	p := t.StartConnected()
-	p.acceptsProblem = true
 	s := p.Subscribe()
 	s.Finish(s.feedAndTake(1)...)
 	s.Barrier()

@@ -94,10 +94,8 @@ type handoverReply struct {
 }
 
 // caseHandover subscribes in a second process while the first has unsettled deliveries and a backlog.
-// Only this case accepts handovers. In the other cases, the suite acts like an older host.
 func caseHandover(t *Trial) {
 	p := t.StartConnected()
-	p.acceptsHandover = true
 	s := p.Subscribe()
 	ms := t.messagesAcrossScopes()
 	t.FeedMessages(p, ms)

@@ -54,7 +54,8 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 		t.Skipf("max_hold expires before a second process can read")
 	}
 	if rebalances && !other.awaitDelivery(rebalanceTime) {
-		t.Notef("the second process received nothing, so voids at a rebalance were not tested; use several partitions, or raise --late")
+		t.Notef("the second process received nothing, so voids at a rebalance were not tested; " +
+			"use several partitions, or raise --late above the timeout of the plugin's handovers")
 	}
 	taken := map[string]bool{}
 	more := other.TakeAfter(watchTime)

@@ -39,9 +39,6 @@ type Process struct {
 
 	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
-	// These flags are sent in each SubscribeStart. Set them before the first subscription opens.
-	acceptsHandover, acceptsProblem bool
-
 	connection *transportpb.ConnectResponse
 
 	ctx         context.Context // parent of the stream contexts

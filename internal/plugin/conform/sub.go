@@ -125,7 +125,7 @@ func (p *Process) beginSubscribe(r *transportpb.Registration) (*Sub, error) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	stream, err := p.link.Subscribe(ctx)
 	if err == nil {
-		start := &transportpb.SubscribeStart{Registration: r, AcceptsHandover: p.acceptsHandover, AcceptsProblem: p.acceptsProblem}
+		start := &transportpb.SubscribeStart{Registration: r, AcceptsHandover: true, AcceptsProblem: true}
 		err = stream.Send(&frame.SubscribeRequest{Start: start})
 	}
 	if err != nil {

@@ -19,9 +19,6 @@ type handover struct {
 
 // handleHandover records a handover. The caller holds s.mu.
 func (s *Sub) handleHandover(m *transportpb.Handover) {
-	if !s.p.acceptsHandover {
-		s.t.failf(fixHandover, "got a handover message, although the start message did not set accepts_handover")
-	}
 	h := &handover{at: time.Now(), timeout: time.Duration(m.GetTimeout())}
 	for _, d := range s.received {
 		if !d.hasVerdict && !d.void && slices.Contains(m.GetScopes(), d.Scope) {

@@ -37,7 +37,6 @@ type Group struct {
 // consumer group mode.
 type Ownership struct {
 	HandsOver              bool // announces a handover before another process takes over; not a defect
-	HandsOverUnasked       bool // announces a handover to a host that does not accept handovers
 	DeliversDuringHandover bool // keeps delivering after it has announced a handover
 	VoidsDuringHandover    bool // voids deliveries during a handover without waiting for the host's verdicts
 	SharesDuringHandover   bool // lets the other process read at once, and sends no Void

@@ -24,8 +24,6 @@ func answers(list ...*pb.Ownership) func() []*pb.Ownership {
 func ownershipDefects() []Defect {
 	refused := &pb.Ownership{Fault: &pb.Fault{Message: "not a member", Transient: true}}
 	return []Defect{
-		{Name: "hands-over-unasked", Description: "sends Handover to a host that does not accept it", Case: "unsettled/living",
-			apply: handingOver(func(c *Behavior) { c.HandsOverUnasked, c.VoidsDuringHandover = true, true })},
 		{Name: "delivers-during-handover", Description: "delivers from a scope that it is handing over", Case: "unsettled/handover",
 			apply: handingOver(func(c *Behavior) { c.DeliversDuringHandover = true })},
 		{Name: "voids-during-handover", Description: "announces a handover, but does not wait for it", Case: "unsettled/handover",

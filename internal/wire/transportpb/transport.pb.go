@@ -3251,10 +3251,9 @@ type SubscribeStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registration, as passed to Inspect.
 	Registration *Registration `protobuf:"bytes,1,opt,name=registration,proto3" json:"registration,omitempty"`
-	// The host acts on Handover. Otherwise the plugin must not send it.
+	// The host acts on Handover. Always set, so a plugin may ignore it.
 	AcceptsHandover bool `protobuf:"varint,2,opt,name=accepts_handover,json=acceptsHandover,proto3" json:"accepts_handover,omitempty"`
-	// The host acts on SubscriptionStats.problem. Otherwise the plugin must report a
-	// subscription's problem as a link that is down.
+	// The host acts on SubscriptionStats.problem. Always set, so a plugin may ignore it.
 	AcceptsProblem bool `protobuf:"varint,3,opt,name=accepts_problem,json=acceptsProblem,proto3" json:"accepts_problem,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

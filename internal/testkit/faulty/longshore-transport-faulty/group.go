@@ -28,7 +28,6 @@ type groupMember struct {
 	joining            bool  // the rebalance has not finished
 	disconnectFileSize int64 // size of the disconnect file at the last ack
 	disconnected       bool  // an ack has failed because of a disconnect
-	acceptsHandover    bool  // the host has declared that it accepts Handover messages
 	handingOver        bool  // a Handover has been queued for sending
 }
 
@@ -78,7 +77,7 @@ func lockFile(f *os.File, how int) bool { return syscall.Flock(int(f.Fd()), how)
 func (p *plugin) handOver() {
 	for _, s := range p.subscriptions() {
 		s.q.mu.Lock()
-		if s.behavior.HandsOver && s.member.acceptsHandover || s.behavior.HandsOverUnasked {
+		if s.behavior.HandsOver {
 			s.announceHandover()
 		}
 		s.member.joining = true
@@ -113,7 +112,7 @@ func (s *subscription) join(start *pb.SubscribeStart) {
 	s.q.mu.Lock()
 	defer s.q.mu.Unlock()
 	s.member = groupMember{
-		maxWindow: uint64(start.GetRegistration().GetMaxWindow()), acceptsHandover: start.GetAcceptsHandover(),
+		maxWindow:          uint64(start.GetRegistration().GetMaxWindow()),
 		joining:            s.p.tookOver.Swap(false) && !s.behavior.SharesDuringHandover,
 		disconnectFileSize: fileSize(s.p.settings.disconnectFile),
 	}
