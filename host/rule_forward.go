@@ -17,39 +17,45 @@ import (
 // is sent as received, minus the x-ruststream-retry-count and x-longshore-*
 // headers; see [core.SchemaHeader] for an exception. Use [Message.Replace] to change the
 // payload. With Forward the handler may be nil.
-func Forward(d core.Destination) Rule { return forwardRule(caller(), d, Forwarding{}) }
-
-// Forwarding configures [ForwardWith].
-type Forwarding struct {
-	// Template makes the destination's name a [naming.Template] that is expanded for each
-	// message. If that fails, the outcome is [NeverRetry].
-	Template bool
-	// Options are the transport's message options, as for [WithOptions].
-	Options any
+func Forward(d core.Destination, opts ...ForwardOption) Rule {
+	return Rule{"Forward", caller(), func(s *ruleSet) *problem {
+		rules := forwardRules{forward: d}
+		for _, apply := range opts {
+			if err := apply(&rules); err != nil {
+				return &problem{message: err.Error()}
+			}
+		}
+		s.forwardRules = rules
+		return checkHasName(d)
+	}}
 }
 
-// ForwardWith is [Forward] with message options or a destination chosen per message.
-func ForwardWith(d core.Destination, f Forwarding) Rule { return forwardRule(caller(), d, f) }
+// ForwardOption configures [Forward].
+type ForwardOption func(*forwardRules) error
+
+// ForwardByTemplate makes the destination's name a [naming.Template] that is expanded for each
+// message. If that fails, the outcome is [NeverRetry]. By default the name is used as it is.
+func ForwardByTemplate() ForwardOption {
+	return func(r *forwardRules) (err error) {
+		r.forwardTemplate, err = naming.Parse(r.forward.Name)
+		return err
+	}
+}
+
+// ForwardMessageOptions sets the transport's options for forwarded messages, as [WithOptions]
+// does for a publish.
+func ForwardMessageOptions(options any) ForwardOption {
+	return func(r *forwardRules) error {
+		r.forwardOptions = options
+		return nil
+	}
+}
 
 // forwardRules is the part of a ruleSet that Forward sets.
 type forwardRules struct {
 	forward         core.Destination
 	forwardTemplate *naming.Template // nil for a fixed name
 	forwardOptions  any
-}
-
-func forwardRule(at location, d core.Destination, f Forwarding) Rule {
-	return Rule{"Forward", at, func(s *ruleSet) *problem {
-		var template *naming.Template
-		if f.Template {
-			var err error
-			if template, err = naming.Parse(d.Name); err != nil {
-				return &problem{message: err.Error()}
-			}
-		}
-		s.forwardRules = forwardRules{d, template, f.Options}
-		return checkHasName(d)
-	}}
 }
 
 // patternSyntax matches the characters of a subscription's name that may be wildcards.

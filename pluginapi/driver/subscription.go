@@ -65,7 +65,7 @@ type Subscription struct {
 
 type fetchFunc = func(context.Context, pluginapi.Room) error
 
-// backlog is a result of the OnBacklog function.
+// backlog is a result of the OnBacklogStats function.
 type backlog struct {
 	stats     pluginapi.Stats
 	countedAt time.Time
@@ -297,41 +297,14 @@ func (s *Subscription) OnConfirm(confirm func(ctx context.Context) (time.Duratio
 	s.confirm = confirm
 }
 
-// OnBacklog sets the function that asks the broker how many messages the subscription's group
-// has not finished. The host shows the number in its health and metrics. Call OnBacklog before
+// OnBacklogStats sets the function that asks the broker how many messages the subscription's group
+// has not finished. The host shows the numbers in its health and metrics. Call OnBacklogStats before
 // Poll. count runs every five seconds, concurrently with fetch, and must return when its context
 // ends. The backlog is unknown after an error, and while count is overdue.
 //
-// "longshore move" takes a count of zero to mean that no message remains. If the count can lag, or
-// omits any of the messages that [pluginapi.Stats.CountedAt] lists, use [Subscription.OnBacklogStats].
-func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
-	if count == nil {
-		s.countBacklog = nil
-		return
-	}
-	s.OnSplitBacklog(func(ctx context.Context) (unread, unacked int, err error) {
-		unread, err = count(ctx)
-		return unread, 0, err
-	})
-}
-
-// OnSplitBacklog is like [Subscription.OnBacklog], for a broker that counts undelivered and unacked
-// messages separately. See [pluginapi.Stats.BacklogUnacked].
-func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, unacked int, err error)) {
-	if count == nil {
-		s.countBacklog = nil
-		return
-	}
-	s.OnBacklogStats(func(ctx context.Context) (pluginapi.Stats, error) {
-		began := time.Now()
-		unread, unacked, err := count(ctx)
-		return pluginapi.Stats{Backlog: unread + unacked, BacklogUnacked: unacked, CountedAt: began}, err
-	})
-}
-
-// OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
-// messages. count sets Backlog, BacklogUnacked, BacklogRetries, BacklogBlocked, Delayed and CountedAt.
-// It leaves CountedAt zero if it omits any messages.
+// count sets Backlog. If the broker reports them, it also sets BacklogUnacked, BacklogRetries,
+// BacklogBlocked and Delayed. It sets [pluginapi.Stats.CountedAt] only if it omits no messages, because
+// "longshore move" then takes a count of zero to mean that none remain.
 func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }
@@ -342,7 +315,7 @@ func (s *Subscription) watchBacklog() {
 	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
 		var b backlog
-		err := callDriver(log, "OnBacklog", func() (err error) {
+		err := callDriver(log, "OnBacklogStats", func() (err error) {
 			b.stats, err = s.countBacklog(ctx)
 			return err
 		})

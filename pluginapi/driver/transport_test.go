@@ -121,14 +121,14 @@ type counter struct {
 }
 
 func (c *counter) Read(ctx context.Context, sub *driver.Subscription) error {
-	sub.OnBacklog(func(context.Context) (int, error) {
+	sub.OnBacklogStats(func(context.Context) (pluginapi.Stats, error) {
 		for c.backlog.Load() == -2 {
 			time.Sleep(time.Second)
 		}
 		if n := c.backlog.Load(); n >= 0 {
-			return int(n), nil
+			return pluginapi.Stats{Backlog: int(n)}, nil
 		}
-		return 0, errBroken
+		return pluginapi.Stats{}, errBroken
 	})
 	return c.session.Read(ctx, sub)
 }

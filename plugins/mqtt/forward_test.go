@@ -36,7 +36,7 @@ func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath stri
 	s.CloseAtExit(j)
 	uplink := s.Endpoint("uplink", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(uplinkURL, b.Name("uplink")))
 	host.Handle[[]byte](s.subscriptionWith("in/+", settings.SubscribeOptions{Filter: true, RetainAsPublished: true}), nil,
-		host.ForwardWith(uplink.To(b.Name("out")), host.Forwarding{Options: settings.PublishOptions{AsReceived: true}}),
+		host.Forward(uplink.To(b.Name("out")), host.ForwardMessageOptions(settings.PublishOptions{AsReceived: true})),
 		host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder(), host.MaxAttempts(2), host.StoreDeadLetters())
 	s.Start()
 	return s

@@ -121,7 +121,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		r.keepOrder()
 	}
 	renewer.Go(r.renew)
-	sub.OnSplitBacklog(r.backlog)
+	sub.OnBacklogStats(r.backlog)
 	sub.OnDemand(r.setDemand)
 	return sub.Poll(r.fetch)
 }
@@ -140,20 +140,22 @@ func (s *session) deleteTemporary(ctx context.Context, info *jetstream.ConsumerI
 
 // backlog returns the number of undelivered and unacked messages. It also restarts Read if the
 // consumer was deleted or reconfigured, because an open pull may not detect that.
-func (r *reader) backlog(ctx context.Context) (unread, unacked int, err error) {
+func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
+	began := time.Now()
 	current, err := r.session.lookUp(ctx, r.origin)
 	if errors.Is(err, driver.ErrStale) {
 		r.sub.Fail(r.deleted())
 	}
 	if err != nil {
-		return 0, 0, err
+		return pluginapi.Stats{}, err
 	}
 	if a, b := &r.consumer.CachedInfo().Config, &current.Config; a.AckWait != b.AckWait || a.MaxDeliver != b.MaxDeliver ||
 		len(b.BackOff) > 0 || b.HeadersOnly || a.FilterSubject != b.FilterSubject || !slices.Equal(a.FilterSubjects, b.FilterSubjects) ||
 		a.MaxRequestBatch != b.MaxRequestBatch || a.MaxRequestExpires != b.MaxRequestExpires || a.MaxRequestMaxBytes != b.MaxRequestMaxBytes {
 		r.sub.Fail(transient(core.FaultConflict, "consumer %s was changed", r.origin.name))
 	}
-	return int(min(current.NumPending, math.MaxInt32)), current.NumAckPending, nil
+	unread := int(min(current.NumPending, math.MaxInt32))
+	return pluginapi.Stats{Backlog: unread + current.NumAckPending, BacklogUnacked: current.NumAckPending, CountedAt: began}, nil
 }
 
 func (r *reader) deleted() error {

@@ -382,7 +382,7 @@ func TestForwardUnderAnotherAvroSchemaIsRefused(t *testing.T) {
 			}})
 			s.b.CreateSubscription(s.topic("next"), sub)
 			s.b.CreateSubscription(s.topic("q"), sub)
-			next := host.ForwardWith(s.in.To(s.topic("next")), host.Forwarding{Options: settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: tt.label}}})
+			next := host.Forward(s.in.To(s.topic("next")), host.ForwardMessageOptions(settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: tt.label}}))
 			s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil), s.withDeadLetter(host.MaxAttempts(1), next)...)
 			s.Start()
 			for _, kind := range []string{"avro:first", "avro:second", "avro:first"} {

@@ -91,7 +91,7 @@ func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {
 		rules := slices.Concat(f.rules(), fault.rules)
 		if uplink != nil {
 			to := uplink.To(string(f) + "/{header:" + keyHeader + "}")
-			rules = append(rules, host.ForwardWith(to, host.Forwarding{Template: true}))
+			rules = append(rules, host.Forward(to, host.ForwardByTemplate()))
 		}
 		host.Handle(sub, c.reporting(f, handler.handle), rules...)
 	}

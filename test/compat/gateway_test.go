@@ -97,10 +97,11 @@ func newGateway(t *testing.T, j host.Journal, admin journal.Inspector, down, slo
 	g.host.Endpoint("slow", slow, nil)
 	for _, r := range routes {
 		to := core.Destination{Endpoint: r.uplink, Name: r.topic("{header:partition-key}")}
-		rules := []host.Rule{
-			host.ForwardWith(to, host.Forwarding{Template: r.template}),
-			host.LocalRetries(), host.MaxAttempts(3), host.StoreDeadLetters(),
+		forward := host.Forward(to)
+		if r.template {
+			forward = host.Forward(to, host.ForwardByTemplate())
 		}
+		rules := []host.Rule{forward, host.LocalRetries(), host.MaxAttempts(3), host.StoreDeadLetters()}
 		if r.ordered {
 			rules = append(rules, host.ByKey(), host.KeepOrder())
 		}

@@ -96,7 +96,7 @@ func TestOnNotAckedRunsOnceIfTheForwardCannotBeBuilt(t *testing.T) {
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			m.OnNotAcked(func(error) { calls.Add(1) })
 			return nil
-		}, host.ForwardWith(in.To("out.{header:region}"), host.Forwarding{Template: true}))
+		}, host.Forward(in.To("out.{header:region}"), host.ForwardByTemplate()))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
 		b.Deliver("orders", hosttest.Text("has no region"))
 		s.Wait()

@@ -23,7 +23,7 @@ func TestStartupWarnsOfMissingDestinationsWithoutWaiting(t *testing.T) {
 		b.faults.Store("secret", &core.Fault{Code: core.FaultDenied, Message: "no permission"})
 		e := b.attach(s, false)
 		host.Handle(e.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(e.To("dead")), host.RetryTo(e.To("retry")), host.Forward(e.To("forward")))
-		host.Handle(e.Subscription("in"), rig.Acks, host.ForwardWith(e.To("{name}.copy"), host.Forwarding{Template: true}))
+		host.Handle(e.Subscription("in"), rig.Acks, host.Forward(e.To("{name}.copy"), host.ForwardByTemplate()))
 		for _, name := range []string{"events", "present", "secret", "silent"} {
 			host.To[[]byte](s.Host, e.To(name))
 		}

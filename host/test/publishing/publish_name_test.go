@@ -143,7 +143,7 @@ func TestForwardTemplateRoutesOrDeadLettersEachMessage(t *testing.T) {
 	host.Handle(in.Subscription("to/router"), func(_ context.Context, m *host.Message[[]byte]) error {
 		m.ReplaceAll(bytes.Fields(m.Value)...)
 		return nil
-	}, host.ForwardWith(in.To("to/{header:id}"), host.Forwarding{Template: true, Options: options{7}}), host.MaxAttempts(9), host.DeadLetterTo(in.To("dead")))
+	}, host.Forward(in.To("to/{header:id}"), host.ForwardByTemplate(), host.ForwardMessageOptions(options{7})), host.MaxAttempts(9), host.DeadLetterTo(in.To("dead")))
 	s.Serve(t)
 	for id, payload := range map[string]string{"a": "one two", "b": "", "a/b": "level", "router": "loop"} {
 		q.Take(core.Message{Name: "to/router", Payload: []byte(payload), Headers: core.Headers{{Name: "id", Value: []byte(id)}}}, nil)
@@ -156,7 +156,7 @@ func TestForwardTemplateRoutesOrDeadLettersEachMessage(t *testing.T) {
 	}
 }
 
-func TestForwardWithIsCheckedAtStartup(t *testing.T) {
+func TestForwardOptionsAreCheckedAtStartup(t *testing.T) {
 	for _, c := range []struct {
 		from, template, want string
 		options              any
@@ -169,7 +169,7 @@ func TestForwardWithIsCheckedAtStartup(t *testing.T) {
 		s := rig.NewService()
 		in := rig.Attach(s.Host, "in", rig.NewQueues())
 		host.Handle(in.Subscription(c.from), rig.Acks, host.RetryTo(in.To("a/retry")),
-			host.ForwardWith(in.To(c.template), host.Forwarding{Template: true, Options: c.options}))
+			host.Forward(in.To(c.template), host.ForwardByTemplate(), host.ForwardMessageOptions(c.options)))
 		if err := rig.StartError(t, s); len(err.Findings) != 1 || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}

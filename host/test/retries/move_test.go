@@ -377,7 +377,7 @@ func TestMoveListsTheDestinationsThatTheUserWrote(t *testing.T) {
 		source.Address = "orders"
 		g.start(source, g.returning(nil))
 		g.begin(0)
-		forward := host.ForwardWith(core.Destination{Name: "to.{header:shop}"}, host.Forwarding{Template: true})
+		forward := host.Forward(core.Destination{Name: "to.{header:shop}"}, host.ForwardByTemplate())
 		g.start(source, g.returning(nil, forward, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Name: "dead"})))
 		s, err := sources.Read(t.Context(), g.db)
 		if err != nil {

@@ -63,11 +63,14 @@ func routingRules(r *config.Routing) []host.Rule {
 }
 
 func forward(f *config.Forward) host.Rule {
-	how := host.Forwarding{Template: f.NameTemplate != ""}
-	if f.Options != nil {
-		how.Options = settingvalue.Object(f.Options)
+	var opts []host.ForwardOption
+	if f.NameTemplate != "" {
+		opts = append(opts, host.ForwardByTemplate())
 	}
-	return host.ForwardWith(core.Destination{Endpoint: f.To, Name: orElse(f.NameTemplate, f.Name)}, how)
+	if f.Options != nil {
+		opts = append(opts, host.ForwardMessageOptions(settingvalue.Object(f.Options)))
+	}
+	return host.Forward(core.Destination{Endpoint: f.To, Name: orElse(f.NameTemplate, f.Name)}, opts...)
 }
 
 func retryTo(r *config.RetryTo) host.Rule {

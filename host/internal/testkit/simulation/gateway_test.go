@@ -260,7 +260,7 @@ func (p *gatewayProcess) declare() {
 	case "forward":
 		rules = append(rules, host.Forward(remote.To("site")))
 	case "template":
-		rules = append(rules, host.ForwardWith(remote.To("site/{name}"), host.Forwarding{Template: true}))
+		rules = append(rules, host.Forward(remote.To("site/{name}"), host.ForwardByTemplate()))
 	case "with-name":
 		p.publisher = host.To[[]byte](p.host, remote.To("site"))
 		rules = append(rules, host.Publishes(p.publisher))

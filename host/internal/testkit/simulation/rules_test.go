@@ -145,7 +145,7 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 	add(c.Undecodable == "dead-lettered", host.OnUndecodable(host.AsDeadLetter))
 
 	add(c.Output == "forward", host.Forward(e.To(outputQueue)))
-	add(c.Output == "template", host.ForwardWith(e.To("{header:"+outputHeader+"}"), host.Forwarding{Template: true}))
+	add(c.Output == "template", host.Forward(e.To("{header:"+outputHeader+"}"), host.ForwardByTemplate()))
 	add(c.Output == "reply", host.ReplyTo(e.To(outputQueue)))
 	add(c.Output == "reply", host.ReplyOn(e))
 	add(c.Inbox, host.Inbox())
@@ -215,7 +215,6 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 			for _, r := range p.rules(p.endpoint) {
 				drawn[reflect.ValueOf(r).FieldByName("name").String()] = true
 			}
-			drawn["ForwardWith"] = drawn["ForwardWith"] || c.Output == "template" // ForwardWith returns a rule named Forward
 		}
 	})
 	exported := exportedRules(t)
