@@ -35,10 +35,9 @@ const headerCorrelationID = "correlation-id"
 // vendorSystems are the well-known values of messaging.system that start with a vendor's name.
 var vendorSystems = []attribute.KeyValue{semconv.MessagingSystemAWSSQS, semconv.MessagingSystemAWSSNS, semconv.MessagingSystemGCPPubSub}
 
-// spanSystem returns the messaging.system attribute for a transport's spans. That is the transport's name,
-// with a vendor prefix if the conventions have one. Metrics use the plain name, because Prometheus queries
-// depend on it.
-func spanSystem(transport string) string {
+// messagingSystem returns a transport's value of messaging.system. That is the transport's name, with a
+// vendor prefix if the conventions have one.
+func messagingSystem(transport string) string {
 	for _, known := range vendorSystems {
 		system := known.Value.AsString()
 		if product := system[strings.IndexAny(system, "_.")+1:]; product == transport {
@@ -50,9 +49,9 @@ func spanSystem(transport string) string {
 
 // operationAttributes returns the attributes that the OpenTelemetry messaging
 // conventions require, followed by the extra ones given.
-func operationAttributes(name, system string, more ...attribute.KeyValue) []attribute.KeyValue {
+func operationAttributes(name, transport string, more ...attribute.KeyValue) []attribute.KeyValue {
 	return append([]attribute.KeyValue{
-		semconv.MessagingSystemKey.String(system),
+		semconv.MessagingSystemKey.String(messagingSystem(transport)),
 		semconv.MessagingOperationName(name),
 		semconv.MessagingOperationTypeKey.String(name),
 	}, more...)
@@ -60,7 +59,7 @@ func operationAttributes(name, system string, more ...attribute.KeyValue) []attr
 
 // processAttributes returns the attributes of a process span.
 func processAttributes(m host.Incoming, info host.TraceInfo) []attribute.KeyValue {
-	attrs := operationAttributes(operationProcess, spanSystem(info.Transport),
+	attrs := operationAttributes(operationProcess, info.Transport,
 		keyEndpoint.String(m.Endpoint()),
 		semconv.MessagingDestinationName(sanitize(m.Name())),
 		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
@@ -78,7 +77,7 @@ func processAttributes(m host.Incoming, info host.TraceInfo) []attribute.KeyValu
 
 // sendAttributes returns the attributes that a send span starts with.
 func sendAttributes(to core.Destination, transport string) []attribute.KeyValue {
-	return operationAttributes(operationSend, spanSystem(transport),
+	return operationAttributes(operationSend, transport,
 		keyEndpoint.String(to.Endpoint), semconv.MessagingDestinationName(sanitize(to.Name)))
 }
 

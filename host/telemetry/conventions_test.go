@@ -149,7 +149,7 @@ func TestSendSpanIsNotNamedAfterADestinationChosenForOneMessage(t *testing.T) {
 	})
 }
 
-func TestMetricsKeepTheTransportsOwnName(t *testing.T) {
+func TestMetricsNameTheSystemAsSpansDo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := telemetry.NewMetrics()
 		f := newGroupFixture(groupTransport{name: "sqs"}, host.WithMeter(metrics))
@@ -166,6 +166,6 @@ func TestMetricsKeepTheTransportsOwnName(t *testing.T) {
 				got = system.AsString()
 			}
 		}
-		equal(t, "system", got, "sqs")
+		equal(t, "system", got, "aws_sqs")
 	})
 }

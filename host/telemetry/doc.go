@@ -18,8 +18,8 @@
 //
 // # Spans
 //
-// A span's messaging.system is the transport's name, or the conventions' longer form of it, such as
-// aws_sqs. The host does not know a broker's address or a message's partition, so spans omit them.
+// In spans and metrics, messaging.system is the transport's name, or the conventions' longer form of it,
+// such as aws_sqs. The host does not know a broker's address or a message's partition, so spans omit them.
 //
 // A process span has messaging.consumer.group.name unless the group is temporary, and
 // longshore.message.type if the message has a type. If the subscription's name differs from the
