@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/memlimit"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // WithMemoryBudget sets how many bytes of memory the host and its plugins should use together. The
@@ -51,7 +52,7 @@ func (r *run) chooseMemory(ctx context.Context) []Finding {
 	}
 	return []Finding{{
 		Warning: true, Option: "WithMemoryBudget", Fix: "check the budget's unit, or give the service more memory",
-		Message: fmt.Sprintf("the memory budget is %s, but the host and its plugins need about %s when idle", r.describeBudget(), formatBytes(r.memory.Idle())),
+		Message: fmt.Sprintf("the memory budget is %s, but the host and its plugins need about %s when idle", r.describeBudget(), term.Size(r.memory.Idle())),
 	}}
 }
 
@@ -78,9 +79,9 @@ func (s *servedSubscription) windowExemption() string {
 
 func (r *run) describeBudget() string {
 	if r.memory.Source == "" {
-		return formatBytes(r.memory.Total)
+		return term.Size(r.memory.Total)
 	}
-	return fmt.Sprintf("%s (%s)", formatBytes(r.memory.Total), r.memory.Source)
+	return fmt.Sprintf("%s (%s)", term.Size(r.memory.Total), r.memory.Source)
 }
 
 // describeMemory returns the budget and what it cannot bound, or "" if there is no budget.
@@ -101,12 +102,5 @@ func (s *servedSubscription) describeMemory() string {
 	}
 	unbounded = append(unbounded, "the size of one message", "snoozed or stuck messages", "a circuit breaker's probes", "publishes", "the transport's prefetch")
 	return fmt.Sprintf("a budget of %s for the host and its plugins; all subscriptions share %s of messages. It cannot bound %s or handlers' own memory",
-		r.describeBudget(), formatBytes(r.memory.Messages()), strings.Join(unbounded, ", "))
-}
-
-func formatBytes(n int64) string {
-	if n%(1<<20) == 0 {
-		return fmt.Sprintf("%d MiB", n>>20)
-	}
-	return fmt.Sprintf("%d bytes", n)
+		r.describeBudget(), term.Size(r.memory.Messages()), strings.Join(unbounded, ", "))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // start validates the configuration, connects the endpoints, opens the subscriptions
@@ -77,7 +78,7 @@ func (r *run) logStartup(found []Finding) {
 		r.logWarning(f)
 	}
 	if r.memory.Total > 0 {
-		r.log.Info("memory budget configured", "budget", r.describeBudget(), "messages", formatBytes(r.memory.Messages()))
+		r.log.Info("memory budget configured", "budget", r.describeBudget(), "messages", term.Size(r.memory.Messages()))
 	}
 	for _, s := range r.subs {
 		log := s.endpoint.log.With("subscription", s.config.name)

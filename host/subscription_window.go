@@ -7,6 +7,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -46,7 +47,7 @@ func (s *servedSubscription) maxWindow() frame.Credit {
 
 func (s *servedSubscription) describeWindow() string {
 	limit := engine.UsualWindow(s.declaredWindow(), s.concurrencyConfig())
-	size := formatBytes(int64(limit.Bytes))
+	size := term.Size(int64(limit.Bytes))
 	if s.config.window.messages > 0 {
 		return fmt.Sprintf("fixed at %d in flight, at most %s", limit.Messages, size)
 	}

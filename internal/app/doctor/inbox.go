@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const (
@@ -39,7 +40,7 @@ func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, view pro
 		perSecond += rate
 		bytes += rate * retention.Seconds() * markBytes
 	}
-	projection := fmt.Sprintf("at the current %.1f marks a second, the inbox levels off at about %s", perSecond, sizeText(bytes))
+	projection := fmt.Sprintf("at the current %.1f marks a second, the inbox levels off at about %s", perSecond, term.Size(int64(bytes)))
 	switch {
 	case perSecond == 0:
 		r.Skip("inbox", "its size cannot be projected, because no message was handled in the last minutes")
@@ -49,11 +50,4 @@ func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, view pro
 		r.Add("inbox", projection, nil)
 	}
 	return nil
-}
-
-func sizeText(bytes float64) string {
-	if bytes < 1e9 {
-		return fmt.Sprintf("%.0f MB", max(bytes/1e6, 1))
-	}
-	return fmt.Sprintf("%.1f GB", bytes/1e9)
 }

@@ -16,6 +16,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"github.com/longshore-go/longshore/internal/base/atomicfile"
 )
 
 const (
@@ -85,15 +87,9 @@ func Read(path string) (*File, error) {
 
 // Write replaces the file at path atomically.
 func (f *File) Write(path string) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), "."+Name)
+	text, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(temp.Name()) }()
-	enc := json.NewEncoder(temp)
-	enc.SetIndent("", "  ")
-	if err := errors.Join(enc.Encode(f), temp.Chmod(0o644), temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp.Name(), path)
+	return atomicfile.Write(path, append(text, '\n'))
 }

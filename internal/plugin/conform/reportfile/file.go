@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/base/atomicfile"
 )
 
 // Check returns an error if a report cannot be written to path, so that callers can
@@ -42,36 +44,19 @@ func (r *Report) Write(path string) error {
 	if err := Check(path); err != nil {
 		return err
 	}
-	if filepath.Ext(path) == ".md" {
-		return writeAtomically(path, r.Markdown())
-	}
-	text, err := r.JSON()
+	text, err := r.encode(filepath.Ext(path))
 	if err != nil {
 		return err
 	}
-	return writeAtomically(path, text)
+	if err := atomicfile.Write(path, text); err != nil {
+		return fmt.Errorf("write report %s: %w", path, err)
+	}
+	return nil
 }
 
-func writeAtomically(path string, text []byte) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return fmt.Errorf("write report: %w", err)
+func (r *Report) encode(extension string) ([]byte, error) {
+	if extension == ".md" {
+		return r.Markdown(), nil
 	}
-	defer func() {
-		if err != nil {
-			_ = f.Close()           // may be closed already
-			_ = os.Remove(f.Name()) // return the original error, not this one
-			err = fmt.Errorf("write report %s: %w", path, err)
-		}
-	}()
-	if _, err = f.Write(text); err != nil {
-		return err
-	}
-	if err = f.Chmod(0o644); err != nil { // CreateTemp uses mode 0600
-		return err
-	}
-	if err = f.Close(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return r.JSON()
 }
