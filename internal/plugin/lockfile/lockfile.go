@@ -8,7 +8,6 @@
 package lockfile
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +15,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/longshore-go/longshore/internal/base/atomicfile"
 )
@@ -69,9 +71,10 @@ func Read(path string) (*File, error) {
 	}
 	defer func() { _ = file.Close() }()
 	var f File
-	text, err := io.ReadAll(io.LimitReader(file, maxSize))
+	decoded := transform.NewReader(file, unicode.BOMOverride(transform.Nop)) // an editor may add a byte order mark
+	text, err := io.ReadAll(io.LimitReader(decoded, maxSize))
 	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &f) // an editor may add a byte order mark
+		err = json.Unmarshal(text, &f)
 	}
 	if f.Format > format {
 		return nil, fmt.Errorf("lock file %s has format %d, but this version reads format %d; upgrade longshore", path, f.Format, format)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
@@ -45,6 +47,19 @@ func TestFormat1KeepsItsFieldsAndCapabilityNames(t *testing.T) {
 	got, _ := os.ReadFile(path)
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
 		t.Errorf("rewritten file (-want +got):\n%s", diff)
+	}
+}
+
+func TestReadFollowsAByteOrderMark(t *testing.T) {
+	for _, e := range []encoding.Encoding{unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)} {
+		text, err := e.NewEncoder().String(`{"format": 1, "plugins": {"queue": {"version": "é"}}}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := Read(filetest.Temp(t, Name, text))
+		if err != nil || f.Plugins["queue"].Version != "é" {
+			t.Errorf("%v: got %v and error %v, want the version é", e, f, err)
+		}
 	}
 }
 
