@@ -16,10 +16,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// mqttQueues returns a transport named "mqtt", so the host assumes that its broker can drop messages.
+// mqttQueues returns a transport like MQTT: its broker can drop messages, and each queue has one reader.
 func mqttQueues() *rig.Queues {
 	q := rig.NewQueues()
-	q.Name, q.Source = "mqtt", core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+	q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own", Exclusive: true}
+	q.Publishing.Drops = true
 	return q
 }
 

@@ -18,25 +18,17 @@ import (
 
 func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 	for name, c := range map[string]struct {
-		transport        string
 		drops, exclusive bool
-		group            string
 		wantCopies       int64
 	}{
-		"declared":                      {transport: "other", drops: true, exclusive: true, wantCopies: 2},
-		"declared, with a group option": {transport: "other", drops: true, exclusive: true, group: "g", wantCopies: 2},
-		"not exclusive":                 {transport: "other", drops: true, wantCopies: 1},
-		"never drops":                   {transport: "other", exclusive: true, wantCopies: 1},
-		"nothing declared":              {transport: "other", wantCopies: 1},
-		"old mqtt":                      {transport: "mqtt", wantCopies: 2},
-		"old mqtt in a group":           {transport: "mqtt", group: "g", wantCopies: 1},
-		"new mqtt, not exclusive":       {transport: "mqtt", drops: true, wantCopies: 1},
+		"declared":         {drops: true, exclusive: true, wantCopies: 2},
+		"not exclusive":    {drops: true, wantCopies: 1},
+		"never drops":      {exclusive: true, wantCopies: 1},
+		"nothing declared": {wantCopies: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
-				q.Name = c.transport
-				q.Options = pluginapi.AnySchema()
 				q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own", Exclusive: c.exclusive}
 				q.Publishing.Drops = c.drops
 				var copies atomic.Int64
@@ -48,7 +40,7 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 				}
 				s := rig.NewService(host.WithJournal(rig.OpenSQLite(t)))
 				in := rig.Attach(s.Host, "in", q)
-				host.Handle(in.Subscription("orders", host.Options(map[string]any{"group": c.group})), rig.RetryOnceAfter(time.Second))
+				host.Handle(in.Subscription("orders"), rig.RetryOnceAfter(time.Second))
 				s.Launch(t)
 				q.Put("orders", "one")
 				time.Sleep(time.Minute)
@@ -62,18 +54,15 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 
 func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 	for name, c := range map[string]struct {
-		transport         string
 		described, target bool // whether Drops is set in the transport's Spec, and in the destination's report
 		want              bool
 	}{
-		"every destination": {transport: "other", described: true, want: true},
-		"one destination":   {transport: "other", target: true, want: true},
-		"nothing declared":  {transport: "other"},
-		"old mqtt":          {transport: "mqtt", want: true},
+		"every destination": {described: true, want: true},
+		"one destination":   {target: true, want: true},
+		"nothing declared":  {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
-			q.Name = c.transport
 			target := pluginapi.TargetReport{Publishing: q.Publishing}
 			target.Publishing.Drops = c.target
 			q.Targets = func(pluginapi.Target) *pluginapi.TargetReport { return &target }
@@ -95,19 +84,16 @@ func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 
 func TestContinuedCountWarnsOfDeadLettersWithNoAttemptsLeft(t *testing.T) {
 	for name, c := range map[string]struct {
-		transport string
 		continues bool
 		local     bool
 		want      bool
 	}{
-		"declared":         {transport: "other", continues: true, want: true},
-		"local retries":    {transport: "other", continues: true, local: true},
-		"nothing declared": {transport: "other"},
-		"old file":         {transport: "file", want: true},
+		"declared":         {continues: true, want: true},
+		"local retries":    {continues: true, local: true},
+		"nothing declared": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
-			q.Name = c.transport
 			q.Source.Counts, q.Source.ContinuesCount = core.CountNative, c.continues
 			s := rig.NewService()
 			in := rig.Attach(s.Host, "in", q)
