@@ -181,7 +181,7 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		io.WriteString(w, `{"state":"serving","reasons":["panic: \u001b[2J"]}`)
+		io.WriteString(w, `{"state":"serving","problems":[{"headline":"panic: \u001b[2J"}]}`)
 	})
 	mux.HandleFunc("/api/v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"state":"serving","ready":true,"outbox":10000,"replicas":[{"name":"a\t\u001b[2J","self":true}]}`)
@@ -189,7 +189,7 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 	mux.HandleFunc("/slow/", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	other := httptest.NewServer(mux)
 	defer other.Close()
-	expect(t, 1, "Not ready\n  panic: \\x1b[2J\n", "status", other.URL)
+	expect(t, 1, "Not ready, with 1 problem\n\nWarning: panic: \\x1b[2J\n", "status", other.URL)
 	expect(t, 0, `a\t\x1b[2J (this one)`, "status", other.URL+"#token=any")
 	expect(t, 0, "Outbox: 10000 or more waiting", "status", other.URL+"#token=any")
 	expect(t, 1, "is not from longshore", "status", other.URL+"/elsewhere")
@@ -207,12 +207,12 @@ func TestAdminErrorsNameTheFix(t *testing.T) {
 func TestStatusShowsStallsOfAReadyService(t *testing.T) {
 	t.Parallel()
 	stalled := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"state":"serving","ready":true,"reasons":["stalled for 2 min"],
+		io.WriteString(w, `{"state":"serving","ready":true,"problems":[{"headline":"stalled for 2 min"}],
 			"stalls":[{"waits_for":"destination","endpoint":"nats","destination":"dead","since":"2026-01-02T03:04:05Z"}],
 			"endpoints":[{"name":"nats","subscriptions":[{"name":"orders"},{"name":"audit","backlog":0}]}]}`)
 	}))
 	defer stalled.Close()
-	for _, want := range []string{"Ready\n  stalled for 2 min\n", "2026-01-02T03:04:05Z  destination  nats      -             dead\n", "orders        nats      unknown"} {
+	for _, want := range []string{"Ready, with 1 problem\n\nWarning: stalled for 2 min\n", "2026-01-02T03:04:05Z  destination  nats      -             dead\n", "orders        nats      unknown"} {
 		expect(t, 0, want, "status", stalled.URL+"#token=any")
 	}
 }

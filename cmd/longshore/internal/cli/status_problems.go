@@ -23,10 +23,6 @@ func (a *App) writeVerdict(text *strings.Builder, s admin.Status) {
 	switch n := len(s.Problems); n {
 	case 0:
 		fmt.Fprintln(text, style(verdict))
-		// Services from older releases report only Reasons, not Problems.
-		for _, reason := range s.Reasons {
-			fmt.Fprintf(text, "  %s\n", escapeStatusText(reason))
-		}
 	case 1:
 		fmt.Fprintln(text, a.Style.Red(verdict+", with 1 problem"))
 	default:

@@ -61,12 +61,12 @@ func TestStatusTrimsTheTokenFromTheEnvironment(t *testing.T) {
 	runSteps(t, step{"status " + server.URL, 0, "Ready"})
 }
 
-func TestStatusListsProblemsInPlaceOfReasons(t *testing.T) {
+func TestStatusListsProblems(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" && !r.URL.Query().Has("verbose") {
 			t.Errorf("got a request for %s, which has no problems", r.URL)
 		}
-		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "reasons": ["hush"], "counts_stale": true, "waiting": 7,
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "counts_stale": true, "waiting": 7,
 			"replicas": [{"name": "a", "self": true}],
 			"problems": [
 				{"critical": true, "headline": "Down\u001b", "since": "2100-01-02T03:04:05Z", "impact": "All waits.", "advice": "Start it.",
