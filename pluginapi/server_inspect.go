@@ -206,7 +206,7 @@ func findingsToProto(fs []Finding) []*transportpb.Finding {
 	return selectFindings(fs, func(f Finding) bool { return f.Warning || !f.Risk })
 }
 
-// risksToProto converts the findings that have Risk set. Risks use separate fields, which older hosts ignore.
+// risksToProto converts the findings that have Risk set. The protocol has separate fields for them.
 func risksToProto(fs []Finding) []*transportpb.Finding {
 	return selectFindings(fs, func(f Finding) bool { return f.Risk })
 }

@@ -53,7 +53,7 @@ type Plugin struct {
 	Source       string            `json:"source,omitempty"` // PACKAGE@VERSION, from Go's build information
 	Protocol     uint              `json:"protocol"`
 	Checksums    map[string]string `json:"checksums"`         // by platform
-	Origins      map[string]Origin `json:"origins,omitempty"` // where each platform's build came from; older releases ignore this
+	Origins      map[string]Origin `json:"origins,omitempty"` // where each platform's build came from; optional
 	Capabilities []string          `json:"capabilities"`
 }
 

@@ -134,7 +134,7 @@ func (c adminClient) send(request *http.Request, result any, isComplete func() b
 	case c.token == "":
 	case c.base.User != nil: // the client sends a proxy's user and password as Authorization
 		request.Header.Set("Longshore-Token", c.token)
-	default: // older longshore services read only this header
+	default:
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	request.Close = true

@@ -219,7 +219,7 @@ func TestLockedPluginStartsAgainAfterAnUpgrade(t *testing.T) {
 		if overwritten {
 			check(t, Locker{Versions: store.versions(), Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, os.WriteFile(store.path("file"), []byte(upgrade), 0o700))
-		} else { // simulate an earlier release, which stored no copy of a locked plugin
+		} else { // the store has no copy of the locked plugin
 			check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, response{body: upgrade}.install(t, store))
 		}

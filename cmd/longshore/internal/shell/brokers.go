@@ -132,7 +132,7 @@ func (b *Brokers) openEndpoint(ctx context.Context, source *stored.Source) (queu
 // if the broker's queues are in the journal's own database.
 func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	isPostgres := recorded.Transport == postgres.Name
-	recorded.Searchable = recorded.Searchable || isPostgres // older plugins do not declare Searchable
+	recorded.Searchable = recorded.Searchable || isPostgres // a stored record may lack Searchable
 	schema, _, hasIdentity := strings.Cut(recorded.Store, "@")
 	switch {
 	case b.File != nil && mayUse(b.File.Endpoints[recorded.Endpoint], recorded.Transport):
@@ -153,7 +153,7 @@ func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	}
 }
 
-// openUnrecorded handles services from older releases, which record no brokers. It adds the PostgreSQL queue
+// openUnrecorded handles a journal that records no brokers. It adds the PostgreSQL queue
 // in the journal's database, if there is one. None of its groups is treated as the service's own.
 func (b *Brokers) openUnrecorded(ctx context.Context) {
 	live, err := b.openPostgres(ctx, postgres.Name, map[string]any{"url": b.Database, "skip_migration": true})
