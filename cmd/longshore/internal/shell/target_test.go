@@ -4,6 +4,7 @@ package shell
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,10 +26,6 @@ import (
 
 type values = map[string]any
 
-var bundled = map[string]func() pluginapi.Transport{
-	"file": file.New, "kafka": kafka.New, "mqtt": mqtt.New, "nats": nats.New, "pulsar": pulsar.New, "rabbitmq": rabbitmq.New, "zmq": zmq.New,
-}
-
 // resolve resolves a target with the description of its bundled transport. Any other transport declares nothing.
 func resolve(t *testing.T, target Target) (settings, options values, err error) {
 	t.Helper()
@@ -36,11 +33,12 @@ func resolve(t *testing.T, target Target) (settings, options values, err error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	newTransport, ok := bundled[e.Transport]
-	if !ok {
+	bundled := []pluginapi.Transport{file.New(), kafka.New(), mqtt.New(), nats.New(), pulsar.New(), rabbitmq.New(), zmq.New()}
+	i := slices.IndexFunc(bundled, func(b pluginapi.Transport) bool { return b.Describe().Name == e.Transport })
+	if i < 0 {
 		return target.resolve(e, &transportpb.DescribeResponse{Name: e.Transport})
 	}
-	g, err := inproc.New(newTransport(), inproc.Options{})
+	g, err := inproc.New(bundled[i], inproc.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
