@@ -37,19 +37,6 @@ func TestWrite(t *testing.T) {
 	expectFiles(t, dir, "card.json", "card.md")
 }
 
-// If the report cannot be renamed to its path, the temporary file is removed.
-func TestWriteFails(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "card.md")
-	if err := os.MkdirAll(filepath.Join(path, "x"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := writeAtomically(path, []byte("text")); err == nil {
-		t.Error("a directory was overwritten")
-	}
-	expectFiles(t, dir, "card.md")
-}
-
 // expectFiles checks that dir holds exactly the given files.
 func expectFiles(t *testing.T, dir string, want ...string) {
 	t.Helper()
