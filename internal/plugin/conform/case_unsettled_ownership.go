@@ -104,22 +104,14 @@ func caseHandover(t *Trial) {
 	s.Barrier()
 	t.FeedMessages(p, t.messagesAcrossScopes())
 
-	// Answer in the background, because the second process may block until the handover ends.
-	var (
-		answering sync.WaitGroup
-		replies   []handoverReply
-	)
-	ctx, stop := context.WithCancel(t.Ctx)
-	defer answering.Wait()
-	defer stop()
-	answering.Go(func() { replies = s.answerHandovers(ctx) })
+	stopAnswering := s.startAnsweringHandovers()
+	defer stopAnswering()
 	second, other := t.startSecondConsumer(t.Subject.Quiet)
 	moved := s.awaitHandover(other)
 	if len(moved) > 0 {
 		s.awaitMoved(other, moved)
 	}
-	stop()
-	answering.Wait()
+	replies := stopAnswering()
 	s.Barrier()
 	for _, reply := range replies {
 		s.checkHandover(other, reply)
@@ -132,6 +124,22 @@ func caseHandover(t *Trial) {
 	s.shutDown()
 	if len(moved) == 0 {
 		t.Skipf("the plugin announced no handover when a second process subscribed")
+	}
+}
+
+// startAnsweringHandovers answers handovers in the background, because a second process may block until
+// a handover ends. The result stops that and returns the replies. It may be called again.
+func (s *Sub) startAnsweringHandovers() (stop func() []handoverReply) {
+	var (
+		answering sync.WaitGroup
+		replies   []handoverReply
+	)
+	ctx, cancel := context.WithCancel(s.t.Ctx)
+	answering.Go(func() { replies = s.answerHandovers(ctx) })
+	return func() []handoverReply {
+		cancel()
+		answering.Wait()
+		return replies
 	}
 }
 

@@ -42,7 +42,9 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 	start := time.Now()
 	t.FeedMessages(p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "acks and redelivery", redelivers)
-	second, other := t.startSecondConsumer(0)
+	stopAnswering := s.startAnsweringHandovers()
+	defer stopAnswering()
+	second, other := t.startSecondConsumer(t.Subject.Quiet)
 	watchTime, rebalanceTime := t.Subject.Quiet, t.Subject.Late
 	for _, d := range ds {
 		left := d.Caps.MaxHold/2 - time.Since(start)
@@ -54,17 +56,23 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 		t.Skipf("max_hold expires before a second process can read")
 	}
 	if rebalances && !other.awaitDelivery(rebalanceTime) {
-		t.Notef("the second process received nothing, so voids at a rebalance were not tested; " +
-			"use several partitions, or raise --late above the timeout of the plugin's handovers")
+		t.Notef("the second process received nothing, so voids at a rebalance were not tested; use several partitions, or raise --late")
 	}
 	taken := map[string]bool{}
 	more := other.TakeAfter(watchTime)
 	for _, d := range more {
 		taken[d.Key] = true
 	}
+	handedOver := map[*Delivery]bool{}
+	for _, reply := range stopAnswering() {
+		for _, d := range reply.deliveries {
+			handedOver[d] = true
+		}
+	}
 	voided := 0
 	for _, d := range ds {
 		switch {
+		case handedOver[d]: // it is settled, and unsettled/handover checks what follows
 		case !taken[d.Key] && mayRebalance(d.Caps):
 			s.ackDuringOutage(d)
 		case !taken[d.Key]:
