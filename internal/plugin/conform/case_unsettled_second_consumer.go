@@ -42,7 +42,9 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 	start := time.Now()
 	t.FeedMessages(p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "acks and redelivery", redelivers)
-	second, other := t.startSecondConsumer(0)
+	stopAnswering := s.startAnsweringHandovers()
+	defer stopAnswering()
+	second, other := t.startSecondConsumer(t.Subject.Quiet)
 	watchTime, rebalanceTime := t.Subject.Quiet, t.Subject.Late
 	for _, d := range ds {
 		left := d.Caps.MaxHold/2 - time.Since(start)
@@ -61,9 +63,16 @@ func caseNoDeliveryToSecondConsumer(t *Trial) {
 	for _, d := range more {
 		taken[d.Key] = true
 	}
+	handedOver := map[*Delivery]bool{}
+	for _, reply := range stopAnswering() {
+		for _, d := range reply.deliveries {
+			handedOver[d] = true
+		}
+	}
 	voided := 0
 	for _, d := range ds {
 		switch {
+		case handedOver[d]: // it is settled, and unsettled/handover checks what follows
 		case !taken[d.Key] && mayRebalance(d.Caps):
 			s.ackDuringOutage(d)
 		case !taken[d.Key]:

@@ -8,7 +8,6 @@
 package lockfile
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +15,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/longshore-go/longshore/internal/base/atomicfile"
 )
 
 const (
@@ -49,7 +53,7 @@ type Plugin struct {
 	Source       string            `json:"source,omitempty"` // PACKAGE@VERSION, from Go's build information
 	Protocol     uint              `json:"protocol"`
 	Checksums    map[string]string `json:"checksums"`         // by platform
-	Origins      map[string]Origin `json:"origins,omitempty"` // where each platform's build came from; older releases ignore this
+	Origins      map[string]Origin `json:"origins,omitempty"` // where each platform's build came from; optional
 	Capabilities []string          `json:"capabilities"`
 }
 
@@ -67,9 +71,10 @@ func Read(path string) (*File, error) {
 	}
 	defer func() { _ = file.Close() }()
 	var f File
-	text, err := io.ReadAll(io.LimitReader(file, maxSize))
+	decoded := transform.NewReader(file, unicode.BOMOverride(transform.Nop)) // an editor may add a byte order mark
+	text, err := io.ReadAll(io.LimitReader(decoded, maxSize))
 	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &f) // an editor may add a byte order mark
+		err = json.Unmarshal(text, &f)
 	}
 	if f.Format > format {
 		return nil, fmt.Errorf("lock file %s has format %d, but this version reads format %d; upgrade longshore", path, f.Format, format)
@@ -85,15 +90,9 @@ func Read(path string) (*File, error) {
 
 // Write replaces the file at path atomically.
 func (f *File) Write(path string) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), "."+Name)
+	text, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(temp.Name()) }()
-	enc := json.NewEncoder(temp)
-	enc.SetIndent("", "  ")
-	if err := errors.Join(enc.Encode(f), temp.Chmod(0o644), temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp.Name(), path)
+	return atomicfile.Write(path, append(text, '\n'))
 }
