@@ -6,7 +6,7 @@ groups:
   - name: longshore
     rules:
       # The backlog without the messages that were already delivered, such as retries and snoozes.
-      # Kafka reports those as uncommitted, for each replica. Older releases lack the unacked metric.
+      # Kafka reports those as uncommitted, for each replica. The unacked metric can be missing.
       - record: subscription:longshore_unread_messages:max
         expr: >-
           max by (job, endpoint, subscription) (longshore_backlog_messages - longshore_backlog_unacked_messages or longshore_backlog_messages)
@@ -22,7 +22,7 @@ groups:
             or increase(longshore_settlements_total[1h]))
 
       # Failed attempts. Messages that only wait, as for an outage, count as retried but have not failed.
-      # Older releases lack the waited metric, so all their retries count.
+      # If the waited metric is not scraped, all retries count.
       - record: subscription:longshore_failures:increase5m
         expr: >-
           sum without (result) (subscription:longshore_settlements:increase5m{result=~"retried|dead_lettered"})

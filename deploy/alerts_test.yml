@@ -257,7 +257,7 @@ tests:
     alert_rule_test:
       - {eval_time: 20m, alertname: LongshoreHandlersFailing}
 
-  - name: messages wait on one replica, and then fail on an older one that does not count waits
+  - name: messages wait on one replica, and then fail on one whose waits are not scraped
     interval: 1m
     input_series:
       - {series: 'longshore_settlements_total{job="shop",endpoint="kafka",subscription="orders",instance="a",result="retried"}', values: '0+600x40'}

@@ -113,7 +113,7 @@ type Count struct {
 	Partial bool      `json:"partial,omitempty"` // the count is incomplete, so there may be more messages
 }
 
-// Member is the latest report of a replica. Replicas of earlier releases have none.
+// Member is the latest report of a replica. A replica that has not reported has none.
 type Member struct {
 	Sources []int           `json:"sources"`         // the IDs of the replica's sources, except on endpoints whose move it missed
 	Open    []int           `json:"open,omitempty"`  // during a move, the sources that can receive messages
