@@ -17,8 +17,8 @@ const (
 	// endlessInterval is the time between checks while an endless fault lasts.
 	endlessInterval = 30 * time.Second
 	// endlessRun is the run time and the snooze time of a handler that always fails or snoozes. A shorter time
-	// would only cost CPU.
-	endlessRun = time.Second
+	// would only cost CPU. It is below the shortest Timeout, which would fail the message's whole batch.
+	endlessRun = 900 * time.Millisecond
 )
 
 // The values of endless.Handler: what one message's handler does on every run.

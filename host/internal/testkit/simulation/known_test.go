@@ -39,6 +39,8 @@ var knownSeeds = []knownSeed{
 	{seed: 329895, run: simulate},
 	// Under a tiny memory budget, the next message of a hung handler's key arrives late, and takes the budget again.
 	{seed: 614362639, run: simulate},
+	// A message that always fails shares every batch with two others, under a Timeout.
+	{seed: 515275589, run: simulate},
 
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
