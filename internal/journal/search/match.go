@@ -4,6 +4,7 @@ package search
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -87,14 +88,29 @@ type textMatcher struct {
 	visibleOnly bool
 	hidden      map[string]bool // caches isHidden, which would take half of a search's time
 	buffer      []byte          // scratch space for the function fold
+	// ignoresSpace means that white space is removed from the text, and from the data that is searched.
+	ignoresSpace bool
 }
 
 // foldBufferSize saves an allocation for most payloads.
 const foldBufferSize = 16 << 10
 
 func newTextMatcher(text string, visibleOnly bool) textMatcher {
-	return textMatcher{fold(nil, []byte(text)), visibleOnly, make(map[string]bool), make([]byte, 0, foldBufferSize)}
+	return textMatcher{text: fold(nil, []byte(text)), visibleOnly: visibleOnly, hidden: make(map[string]bool), buffer: make([]byte, 0, foldBufferSize)}
 }
+
+// newFindMatcher returns the text matcher of Find. If the text may be a piece of JSON, it ignores white
+// space, because viewers indent payloads. ByText stays exact, because its matches are erased.
+func newFindMatcher(text string) textMatcher {
+	t := newTextMatcher(text, true)
+	if strings.ContainsAny(text, `"{}[]:,`) {
+		t.ignoresSpace = true
+		t.text = slices.DeleteFunc(t.text, isJSONSpace)
+	}
+	return t
+}
+
+func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
 // isHidden reports whether a header can hold credentials.
 func (t textMatcher) isHidden(name string) bool {
@@ -181,6 +197,9 @@ func (t textMatcher) findEncoded(data []byte, encodings int, compressed *bool) s
 		return ""
 	}
 	folded := fold(t.buffer, data)
+	if t.ignoresSpace {
+		folded = slices.DeleteFunc(folded, isJSONSpace)
+	}
 	if at := bytes.Index(folded, t.text); at >= 0 {
 		around := folded[max(at-excerptMargin, 0):min(at+len(t.text)+excerptMargin, len(folded))]
 		return strings.ToValidUTF8(string(around), "")

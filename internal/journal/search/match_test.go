@@ -62,6 +62,27 @@ func TestTextIsFoundInOtherSpellings(t *testing.T) {
 	}
 }
 
+func TestFindIgnoresTheSpacingOfJSON(t *testing.T) {
+	for _, c := range []struct {
+		text, payload string
+		want          bool
+	}{
+		{`"id": 101`, `{"id":101}`, true},
+		{`"id":101`, "{\n\t\"id\": 101\n}", true},
+		{`to": "Smith, Zoë",   "n": [ 1, 2`, `{"to":"Smith, Zoë","n":[1,2]}`, true},
+		{`"id": 101`, `{"id":102}`, false},
+		{"an na", "anna", false},
+	} {
+		m := core.Message{Payload: []byte(c.payload)}
+		if _, got := (&Query{Text: c.text}).matcher()(letterOf(m)); got != c.want {
+			t.Errorf("%q in %q: got a match: %t, want %t", c.text, c.payload, got, c.want)
+		}
+		if got := matchIn(ByText(c.text), m); got.Field != "" {
+			t.Errorf("%q in %q: erase would delete it: %+v", c.text, c.payload, got)
+		}
+	}
+}
+
 func TestTextIsFoundInTheShortestBase64ThatCanHoldIt(t *testing.T) {
 	const text = "al?ce>>@example.com" // its standard and URL-safe base64 encodings differ
 	for n := 1; n <= len(text); n++ {

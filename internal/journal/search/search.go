@@ -144,7 +144,7 @@ func (q *Query) matcher() func(*stored.Message) (hit Hit, matches bool) {
 		matchers = append(matchers, ByKey(q.Key))
 	}
 	if q.Text != "" {
-		matchers = append(matchers, newTextMatcher(q.Text, true))
+		matchers = append(matchers, newFindMatcher(q.Text))
 	}
 	return func(m *stored.Message) (hit Hit, _ bool) {
 		if q.MessageID != "" && hasID(m, q.MessageID) {
