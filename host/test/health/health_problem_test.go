@@ -169,6 +169,25 @@ func TestProblemsOfMessagesAreListedWorstFirst(t *testing.T) {
 	})
 }
 
+func TestNewDeadLettersAreNotDescribedAsTheRetriesOfEarlierFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := rig.NewLocal(t, hosttest.Kafka(), true)
+		r.Start(func(_ context.Context, m *rig.RawMessage) error {
+			if string(m.Value) == "retry" {
+				return errProvider
+			}
+			return host.DeadLetter(errProvider)
+		}, host.MaxAttempts(10), rig.Every(time.Hour), host.StoreDeadLetters())
+		r.Send("retry")
+		sendMany(r, 40)
+		r.After(15 * time.Second)
+		p := r.Health().Problems[0]
+		if p.Messages != "dead_letters" || strings.Contains(p.Impact, "retries") || strings.Contains(p.Advice, "pause") {
+			t.Errorf("got %+v, want a problem that leads to the dead letters", p)
+		}
+	})
+}
+
 func TestFailuresWithoutRetriesAreOneProblem(t *testing.T) {
 	for name, c := range map[string]struct {
 		result         error

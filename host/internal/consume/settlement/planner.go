@@ -284,6 +284,7 @@ func (p planner) noteCall() {
 	}
 	log.calls.Error, log.calls.MessageID, log.attempt = text, id, p.Delivery.Number
 	if place == "" {
+		log.calls.Final++
 		return
 	}
 	log.calls.RetriesWait = place

@@ -28,8 +28,13 @@ const fixHandler = "Read the latest error, and fix the handler or the service th
 func describeHandlersFailing(f *Finding) text {
 	share := fmt.Sprintf("%d of its last %d calls failed (%d%%).", f.Count, f.Total, 100*f.Count/max(f.Total, 1))
 	where := retriesWait[f.Detail]
-	if f.Messages == InDeadLetters {
+	var next string
+	switch {
+	case f.Messages == InDeadLetters:
 		where = "The failed messages become dead letters, which you can replay."
+		next = "Then replay the dead letters."
+	case f.Detail != "":
+		next = f.pauseAdvice("Meanwhile, pause the subscription in the console or with longshore pause, so that its messages do not run out of attempts.")
 	}
 	var stopped string
 	if f.Waiting != "" {
@@ -45,8 +50,7 @@ func describeHandlersFailing(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
 		impact:   sentences(share, where, stopped),
-		advice: sentences(fixHandler,
-			f.pauseAdvice("Meanwhile, pause the subscription in the console or with longshore pause, so that its messages do not run out of attempts.")),
+		advice:   sentences(fixHandler, next),
 	}
 }
 

@@ -22,6 +22,7 @@ const (
 // Calls are the totals of a subscription's handler calls since startup.
 type Calls struct {
 	Failed, Passed uint64
+	Final          uint64    // the part of Failed that is not retried
 	Error          string    // the error of the latest failure
 	MessageID      string    // the message of the latest failure
 	Changes        uint64    // how often a failure was of another message than the previous failure
@@ -39,12 +40,13 @@ type Failures struct {
 	failedAt time.Time
 }
 
-type interval struct{ failed, passed, changes int }
+type interval struct{ failed, final, passed, changes int }
 
 // Sample takes the totals. Call it every stall.Interval.
 func (w *Failures) Sample(c Calls) {
 	now := time.Now()
 	added := interval{failed: int(c.Failed - w.latest.Failed), passed: int(c.Passed - w.latest.Passed)} //nolint:gosec // the calls of one interval
+	added.final = int(c.Final - w.latest.Final)                                                         //nolint:gosec // as above
 	changes := c.Changes - w.latest.Changes
 	w.latest = c
 	previous := w.window[(w.next+len(w.window)-1)%len(w.window)]
@@ -66,6 +68,7 @@ func (w *Failures) Sample(c Calls) {
 func (w *Failures) sum() (total interval) {
 	for _, i := range w.window {
 		total.failed += i.failed
+		total.final += i.final
 		total.passed += i.passed
 		total.changes += i.changes
 	}
@@ -83,7 +86,8 @@ func (w *Failures) Finding() (f Finding, ok bool) {
 	if n.changes == 0 {
 		f.Cause, f.Critical = w.latest.MessageID, false
 	}
-	if w.latest.RetriesDue.Add(stall.After + stall.Interval).After(w.failedAt) {
+	mostlyFinal := 2*n.final > n.failed // the retries of earlier failures may still wait, but are not this problem
+	if !mostlyFinal && w.latest.RetriesDue.Add(stall.After+stall.Interval).After(w.failedAt) {
 		f.Detail = w.latest.RetriesWait
 	}
 	if f.Detail == InJournal {

@@ -102,6 +102,9 @@ func (m *merged) describe() journaltype.Problem {
 	if m.Kind == HandlersFailing {
 		p.MessageID = m.Cause
 	}
+	if m.Kind == Paused && len(m.replicas) == 0 { // only a shared journal stores a pause
+		p.Impact = sentences(p.Impact, "A restart of the service ends the pause.")
+	}
 	return p
 }
 
