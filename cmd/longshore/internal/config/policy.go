@@ -5,7 +5,7 @@ package config
 // Policy holds a subscription's retry and concurrency settings. Each unset field falls
 // back to the endpoint's defaults, then to the top-level defaults, then to the host's.
 type Policy struct {
-	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy. With a journal, this is the default on most transports." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
+	Retry       string      `json:"retry" doc:"Set to local to retry in this subscription alone, without a requeue or a published copy. With a journal, this is the default unless the transport counts and delays retries itself, as NATS and file groups do. Set it there to see retries in the journal and the console." enum:"local" as:"local, or remove it; max_attempts, backoff and retry_to are separate fields"`
 	MaxAttempts int32       `json:"max_attempts" doc:"Attempt limit, including the first delivery. See dead_letter for what happens next. Default: 10 with a journal, 1 on standard input without a journal or dead_letter, and otherwise no limit." min:"1"`
 	MaxElapsed  Duration    `json:"max_elapsed" doc:"Stop retrying once this long has passed since the message first failed. It replaces the default attempt limit. Default: no limit." min:"1ms"`
 	DeadLetter  *DeadLetter `json:"dead_letter" doc:"Destination for messages that fail permanently. Default: the journal. Without one, set this, unless the broker has a dead-letter queue or the subscription reads standard input."`
