@@ -65,6 +65,10 @@ type selection struct {
 	Group string    `json:"group"`
 	All   bool      `json:"all"`
 	Until time.Time `json:"until"` // inclusive; pass a group's "last" time to exclude letters stored later
+
+	// Like Until, these narrow the selection.
+	Endpoint     string `json:"endpoint"`
+	Subscription string `json:"subscription"`
 }
 
 // read decodes the request's JSON into body, and returns s as a filter. body must be s or a struct that contains s.
@@ -72,7 +76,7 @@ func (s *selection) read(r *http.Request, body any) (journal.DeadLetterFilter, e
 	if err := readJSON(r, body); err != nil {
 		return journal.DeadLetterFilter{}, err
 	}
-	f := journal.DeadLetterFilter{IDs: s.IDs, Group: s.Group}
+	f := journal.DeadLetterFilter{IDs: s.IDs, Group: s.Group, Endpoint: s.Endpoint, Subscription: s.Subscription}
 	if !s.Until.IsZero() {
 		f.Until = s.Until.Add(time.Nanosecond)
 	}
@@ -92,6 +96,12 @@ func (s *selection) attrs(more ...any) (attrs []any) {
 	}
 	if s.Group != "" {
 		attrs = append(attrs, "group", s.Group)
+	}
+	if s.Endpoint != "" {
+		attrs = append(attrs, "endpoint", s.Endpoint)
+	}
+	if s.Subscription != "" {
+		attrs = append(attrs, "subscription", s.Subscription)
 	}
 	if !s.Until.IsZero() {
 		attrs = append(attrs, "until", s.Until)

@@ -5,6 +5,7 @@ package admin
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -78,6 +79,20 @@ func TestSearchesArePagedNewestFirst(t *testing.T) {
 	} {
 		equal(t, f.pages("dead-letters?"+query, "id"), want)
 	}
+}
+
+func TestAnEditOfAnOutdatedLetterIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.storeMessages(core.Message{Payload: []byte("broken")})
+	edit := func(seen string) *http.Request {
+		return request(`POST /api/v1/dead-letters/1/edit {"payload":{"encoding":"text","data":"fixed"},"edited":"` + seen + `"}`)
+	}
+	f.expect(edit(""), 200, "")
+	f.expect(edit(""), 409, "someone else")
+	var shown struct{ Edited string }
+	f.decode("GET /api/v1/dead-letters/1", &shown)
+	f.expect(edit(shown.Edited), 200, "")
+	f.expect(edit(shown.Edited), 409, "someone else")
 }
 
 func TestAnEditChangesOnlyWhatItNames(t *testing.T) {

@@ -36,4 +36,10 @@
 // The console keeps its token for one tab, without cookies, so other sites cannot call the
 // API. Its static files need no token. Health checks and metrics accept any host name, unless
 // the request arrives over loopback.
+//
+// To protect another person's edit, send the dead letter's "edited" field with yours, or "" if it
+// has none. The response is 409 if the letter has been edited since.
+//
+// A search with "q" may also have "message_id", and then finds the matches of both. A search for
+// text with JSON's punctuation ignores white space.
 package admin

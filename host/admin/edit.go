@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 )
@@ -21,6 +22,20 @@ const maxEditBytes = 1 << 20
 type patch struct {
 	Payload *excerpt            `json:"payload"`
 	Headers map[string]*excerpt `json:"headers"` // nil removes a header
+	// Edited, if set, is the letter's "edited" field as the client has read it, or "" if it had none.
+	Edited *string `json:"edited"`
+}
+
+// isStale reports whether the client has not seen the letter's latest edit, which was made at the given time.
+func (p patch) isStale(edited time.Time) bool {
+	switch {
+	case p.Edited == nil:
+		return false
+	case edited.IsZero():
+		return *p.Edited != ""
+	}
+	seen, err := time.Parse(time.RFC3339Nano, *p.Edited)
+	return err != nil || !seen.Equal(edited)
 }
 
 func (p patch) apply(m core.Message) (_ core.Message, err error) {
@@ -74,6 +89,9 @@ func (a deadLetterAPI) edit(r *http.Request) (any, []any, error) {
 	l, err := a.journal.DeadLetter(r.Context(), id)
 	if err != nil {
 		return nil, attrs, err
+	}
+	if p.isStale(l.Edited) {
+		return nil, attrs, errorf(http.StatusConflict, "edit not saved, because someone else has edited dead letter %s meanwhile: open it again to see their change", id)
 	}
 	m, err := p.apply(l.Message)
 	if err != nil {

@@ -46,12 +46,15 @@ func (a findAPI) find(r *http.Request) (any, error) {
 	}
 	term := q.Get("q")
 	query := search.Query{Key: q.Get("key"), MessageID: q.Get("message_id"), Text: q.Get("text")}
-	if all := term + query.Key + query.MessageID + query.Text; all == "" || all != cmp.Or(term, query.Key, query.MessageID, query.Text) {
+	// A pasted line with a message_id field can be a log line or a payload, so q may come with that ID.
+	termOrID := cmp.Or(term, query.MessageID)
+	if all := termOrID + query.Key + query.Text; all == "" || all != cmp.Or(termOrID, query.Key, query.Text) {
 		return nil, errorf(http.StatusBadRequest, "invalid search: give one of q, key, message_id and text")
 	}
 	var leftOut []queue.Place
 	if term != "" {
 		query, leftOut = a.visible(term)
+		query.MessageID = cmp.Or(q.Get("message_id"), term)
 	}
 	page, err := search.Find(r.Context(), a.journal, query, q.Get("after"), q.limit)
 	page.Places = append(page.Places, leftOut...)

@@ -78,7 +78,7 @@ test("finds a dead letter by the ID in the log, edits it and replays it", async 
     await open("plugins");
     await see("up");
     await search(text);
-    await see(new RegExp(`^Messages with the (ID|key, ID or text) ${id}$`));
+    await see(new RegExp(`^Messages with the (whole text, or the ID|key, ID or text) ${id}$`));
     await row('"invoice":7').waitFor();
   }
   await follow("10002");
@@ -267,7 +267,9 @@ test("sends only what was edited, with its line endings and frame, and keeps the
     await dialog.getByRole("alert").getByText(markup).waitFor();
     await page.keyboard.press("Escape");
     await dialog.waitFor({ state: "hidden" });
-    return (await sent).postDataJSON();
+    const { edited, ...changes } = (await sent).postDataJSON();
+    assert.equal(edited, "");
+    return changes;
   };
   const value = (/** @type {string} */ data, encoding = "text") => ({ encoding, data });
   assert.deepEqual(await edit(1, "Value of note", () => "new"), { headers: { note: value("new") } });

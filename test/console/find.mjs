@@ -72,7 +72,7 @@ test("says that an ID was handled, and leaves out other services' topics", async
   await search("receipt-7");
   await see(/^Inbox of receipts on broker.*: handled$/);
   await search("frank");
-  await see("No waiting messages found");
+  await see("No match in what could be searched");
   await see(/^topics that the service has not declared/);
 });
 

@@ -49,6 +49,8 @@ export function button(label, action, style = "") {
  * @returns {Promise<string | undefined>} the action's message, or undefined if the user cancels
  */
 export function ask(title, content, submit, action, dismiss = "Go back") {
+  // Some actions load data before they ask, so a double click can get here twice.
+  if (document.querySelector("dialog[open]")) return Promise.resolve(undefined);
   const dialog = document.createElement("dialog");
   const form = document.createElement("form");
   const problem = h("p.bad", { role: "alert" });
@@ -79,6 +81,12 @@ export function ask(title, content, submit, action, dismiss = "Go back") {
       dialog.remove();
     };
   });
+}
+
+/** Cancels the open dialog, unless its action's result is still to come. */
+export function dismissDialog() {
+  const dialog = document.querySelector("dialog");
+  if (!dialog?.querySelector("fieldset[disabled]")) dialog?.close();
 }
 
 /** @param {string} title @param {Child} warning @param {() => Promise<string>} action */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** @import { Status, View } from "./types.js" */
+import { dismissDialog } from "./actions.js";
 import { ApiError, abortReads, get, getToken, setToken } from "./api.js";
 import { groupsView, groupView, letterView } from "./deadletters.js";
 import { byId, h, render } from "./dom.js";
@@ -20,6 +21,7 @@ import { badge, empty, link } from "./widgets.js";
 const refreshMs = 1000;
 const firstPage = "subscriptions";
 const themeKey = "longshore-theme";
+const queryBox = /** @type {HTMLInputElement} */ (byId("query"));
 const sections = {
   subscriptions: "Subscriptions",
   plugins: "Plugins",
@@ -56,13 +58,13 @@ function signInForm() {
     "form.card.sign-in",
     {},
     h("h1", {}, "Sign in"),
-    h("p.muted", {}, "Open the link that the service printed at startup, or enter its admin token."),
+    h("p.muted", {}, "Open the link that the service printed at startup, or enter that link or the admin token."),
     h("label.field", {}, "Token", input),
     h("button.primary", {}, "Sign in"),
   );
   form.onsubmit = (event) => {
     event.preventDefault();
-    setToken(input.value);
+    setToken(input.value.replace(/^.*#token=/, ""));
     refresh();
   };
   return form;
@@ -101,7 +103,7 @@ function showStatus(route, status) {
   render(byId("user"), status.user);
   showTabs(route, status);
   byId("search").hidden = false;
-  byId("query").setAttribute("placeholder", searchHint(status));
+  queryBox.setAttribute("placeholder", searchHint(status));
   // Screen readers announce changes of the badges, but not of the list, whose figures keep changing.
   render(byId("state"), [status.read_only && badge("read-only"), healthBadges(status)]);
   render(byId("problems"), route === firstPage ? problemsSection(status) : problemsPointer(status));
@@ -140,17 +142,20 @@ function isSlow(promise) {
   return Promise.race([promise.then(() => false), new Promise((resolve) => setTimeout(resolve, refreshMs, true))]);
 }
 
+function currentPage() {
+  const [path, query] = location.hash.slice("#/".length).split("?");
+  return { route: path || firstPage, params: Object.fromEntries(new URLSearchParams(query)) };
+}
+
 let latestRefresh = 0;
 
 async function refresh() {
   const current = ++latestRefresh;
   const isCurrent = () => current === latestRefresh;
-  const [path, query] = location.hash.slice("#/".length).split("?");
-  const route = path || firstPage;
+  const { route, params } = currentPage();
   const status = await refreshStatus(route, isCurrent);
   if (status) {
     const view = views.get(route) ?? unknownView;
-    const params = Object.fromEntries(new URLSearchParams(query));
     const loading = view(status, params).catch((error) => empty("This page could not be loaded", errorText(error)));
     // A page that waits for the journal must not delay the status that explains why.
     while ((await isSlow(loading)) && isCurrent()) {
@@ -185,7 +190,10 @@ function setUpTheme() {
 function navigate() {
   takeToken();
   abortReads();
+  dismissDialog();
   endSearch();
+  const { route, params } = currentPage();
+  if (route === "search") queryBox.value = params.q ?? "";
   selected.clear();
   byId("view").replaceChildren();
   refresh();
@@ -193,7 +201,7 @@ function navigate() {
 
 byId("search").onsubmit = (event) => {
   event.preventDefault();
-  const q = /** @type {HTMLInputElement} */ (byId("query")).value;
+  const q = queryBox.value;
   // Unlike a change of location.hash, this also repeats the same search.
   history.pushState(null, "", `#/search?${new URLSearchParams({ q })}`);
   navigate();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Group, View } from "./types.js" */
+/** @import { Child, Group, View } from "./types.js" */
 import { ask, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
@@ -11,7 +11,20 @@ import { historyCard, messageCard } from "./message.js";
 import { exportButton, letterButtons, replaysCard } from "./replays.js";
 import { keyLink } from "./retries.js";
 import { lettersCard } from "./selection.js";
-import { badge, card, codeBlock, empty, facts, heading, link, pager, source, table, time } from "./widgets.js";
+import {
+  badge,
+  card,
+  codeBlock,
+  empty,
+  emptyPage,
+  facts,
+  heading,
+  link,
+  pager,
+  source,
+  table,
+  time,
+} from "./widgets.js";
 
 /** The server's limit. It stops reading a larger file, which the browser reports as a lost connection. */
 const maxImportBytes = 64 << 20;
@@ -20,13 +33,16 @@ const howToStore = "Failed messages appear here if the service has a journal and
 /** @type {View} */
 export async function groupsView(status, params) {
   const scope = params.subscription ? `Messages of ${params.subscription}` : "Messages";
-  const transfer = status.journal && [
+  const title = (/** @type {Child} */ actions) =>
+    heading("Dead letters", `${scope} that failed permanently, grouped by error.`, actions);
+  if (!status.journal) return [title(undefined), h("section.card", {}, empty("No journal", howToStore))];
+  const [page, replays] = await Promise.all([get("dead-letters/groups", params), replaysCard(status)]);
+  const { endpoint, subscription } = params;
+  const total = plural(page.total, "dead letter");
+  const transfer = [
     button("Import", importFile, "reveals"),
-    exportButton("Export all", () => ({ all: true })),
+    page.total > 0 && exportButton(`Export ${total}`, () => ({ all: true, endpoint, subscription })),
   ];
-  const title = heading("Dead letters", `${scope} that failed permanently, grouped by error.`, transfer);
-  if (!status.journal) return [title, h("section.card", {}, empty("No journal", howToStore))];
-  const [page, replays] = await Promise.all([get("dead-letters/groups", params), replaysCard()]);
   const list = table(page.items, [
     ["Error", (g) => link(pattern(g), "dead-letters/group", { group: g.id }), "wide"],
     ["Subscription", source],
@@ -35,33 +51,34 @@ export async function groupsView(status, params) {
     ["Latest", (g) => time(g.last)],
     ["Actions", (g) => h("div.actions", {}, groupButtons(g, false)), "change"],
   ]);
-  const content = page.items.length ? list : empty("No dead letters", howToStore);
-  return [title, card(plural(page.total, "dead letter"), pager(page, "dead-letters", params), content), replays];
+  const content = page.items.length ? list : emptyPage(params, empty("No dead letters", howToStore));
+  return [title(transfer), card(total, pager(page, "dead-letters", params), content), replays];
 }
 
 /** @type {View} */
-export async function groupView(_, params) {
+export async function groupView(status, params) {
   const [groups, page] = await Promise.all([
     get("dead-letters/groups", { group: params.group }),
     get("dead-letters", params),
   ]);
   const [group] = groups.items;
-  const replays = await replaysCard(group);
+  const replays = await replaysCard(status, group);
   if (!group) return [empty("This group is empty", link("Show all dead letters", "dead-letters")), replays];
+  const title = `${plural(group.count, "dead letter")}, oldest first`;
   const pages = pager(page, "dead-letters/group", params);
   return [
     heading(pattern(group), source(group), groupButtons(group)),
     replays,
-    lettersCard(`${plural(group.count, "dead letter")}, oldest first`, pages, page.items),
+    page.items.length ? lettersCard(title, pages, page.items) : card(title, pages, emptyPage(params, undefined)),
   ];
 }
 
 /** @type {View} */
-export async function letterView(_, { id }) {
+export async function letterView(status, { id }) {
   const l = await getOne("dead-letters", id);
   if (!l) {
     const back = link("Show all dead letters", "dead-letters");
-    return [empty("This dead letter is no longer stored", back), await replaysCard()];
+    return [empty("This dead letter is no longer stored", back), await replaysCard(status)];
   }
   const choice = { selection: { ids: [l.id] }, count: 1, sources: [l] };
   const actions = l.replay ? badge("replaying") : [editButton(l), letterButtons(() => choice)];
@@ -92,7 +109,7 @@ export async function letterView(_, { id }) {
     card("Failure", link("Similar failures", "dead-letters/group", { group: l.group }), summary),
     messageCard(l),
     h("div.beside", {}, historyCard(l.history), l.original && messageCard(l.original, "Original message")),
-    l.replay && (await replaysCard()),
+    l.replay && (await replaysCard(status)),
   ];
 }
 

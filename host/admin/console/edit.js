@@ -30,7 +30,7 @@ async function edit(letter) {
       // Only changes are sent, because this page may not have the exact values.
       const patch = { payload: payload.change(), headers: headers.changes() };
       if (!patch.payload && !Object.keys(patch.headers).length) return "Nothing was changed.";
-      await post(`dead-letters/${letter.id}/edit`, patch);
+      await post(`dead-letters/${letter.id}/edit`, { ...patch, edited: letter.edited ?? "" });
       return "The edit was saved.";
     },
   );
@@ -43,7 +43,10 @@ async function edit(letter) {
 
 /** @param {Excerpt} payload */
 function payloadField({ encoding, data, truncated }) {
-  if (truncated) return { element: h("p.warn", {}, "The payload is too large to edit here."), change: () => undefined };
+  if (truncated) {
+    const advice = "The payload is too large to edit here. Use longshore dlq edit with --payload-file.";
+    return { element: h("p.warn", {}, advice), change: () => undefined };
+  }
   // A text area turns every line ending into \n. Only one kind can be restored, so a mix is edited as hex.
   const endings = new Set(data.match(/\r\n?|\n/g));
   const [ending = "\n"] = endings;

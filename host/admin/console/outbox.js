@@ -7,7 +7,7 @@ import { h } from "./dom.js";
 import { number } from "./format.js";
 import { copyableID } from "./ids.js";
 import { messageCard, payloadCell } from "./message.js";
-import { card, empty, facts, heading, link, pager, table } from "./widgets.js";
+import { card, empty, emptyPage, facts, heading, link, pager, table } from "./widgets.js";
 
 /** The host stops counting the outbox here. */
 const countLimit = 10_000;
@@ -37,7 +37,9 @@ export async function outboxView(status, params) {
     card(
       "Waiting messages, oldest first",
       pager(page, "retries/outbox", params),
-      page.items.length ? list : empty("No waiting messages", "Parked messages are listed among the retries."),
+      page.items.length
+        ? list
+        : emptyPage(params, empty("No waiting messages", "Parked messages are listed among the retries.")),
     ),
   ];
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Group, Replay } from "./types.js" */
+/** @import { Group, Replay, Status } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { ask, button } from "./actions.js";
 import { download, get, post } from "./api.js";
@@ -9,7 +9,7 @@ import { number, plural } from "./format.js";
 import { subscriptionsOf } from "./rates.js";
 import { badge, card, source, table, time } from "./widgets.js";
 
-/** @typedef {{ids: string[]} | {group: string, until: string} | {all: true}} Selection */
+/** @typedef {{ids: string[]} | {group: string, until: string} | {all: true} & Partial<Source>} Selection */
 /** @typedef {{selection: Selection, count: number, sources: (Source & {error: string})[]}} Choice */
 
 const recentReplays = 5;
@@ -83,19 +83,42 @@ function remove(choice) {
   });
 }
 
-/** Shows running and recent replays, if there are any. @param {Group} [group] limits them to its subscription */
-export async function replaysCard(group) {
+/**
+ * Shows running and recent replays, if there are any.
+ * @param {Status} status
+ * @param {Group} [group] limits them to its subscription
+ */
+export async function replaysCard(status, group) {
   const replays = (await get("replays")).items
     .filter((r) => !group || (r.endpoint === group.endpoint && r.subscription === group.subscription))
     .filter((r, i) => r.state === "running" || i < recentReplays);
   const list = table(replays, [
     ["Subscription", (r) => [source(r), target(r)]],
-    ["State", (r) => badge(r.state)],
-    ["Progress", progress, "wide"],
+    ["State", (r) => badge(obstacle(status, r) ? "waiting" : outcome(r))],
+    ["Progress", (r) => [progress(r), h("p.warn", {}, obstacle(status, r))], "wide"],
     ["Requested", (r) => time(r.requested)],
     ["Actions", (r) => r.state === "running" && button("Cancel", () => cancel(r)), "change"],
   ]);
   return h("div", {}, replays.length > 0 && card("Replays", "", list));
+}
+
+/** The state "done" only means that every message was tried. @param {Replay} r */
+function outcome({ state, succeeded, failed }) {
+  if (state !== "done" || !failed) return state;
+  return succeeded ? "partly failed" : "failed";
+}
+
+/** Says why a running replay cannot advance, if its subscription is the reason. @param {Status} status @param {Replay} r */
+function obstacle(status, r) {
+  if (r.state !== "running") return undefined;
+  const to = { endpoint: r.to_endpoint ?? r.endpoint, subscription: r.to_subscription ?? r.subscription };
+  const [s] = subscriptionsOf(status, to);
+  const name = `Subscription ${to.subscription}`;
+  if (s?.paused) return `${name} is paused. The replay continues when you resume it.`;
+  if (s?.state === "tripped") return `${name} has an open circuit breaker. The replay continues when it closes.`;
+  // Another replica may run a subscription that this one lacks.
+  if (!s && (status.replicas?.length ?? 0) <= 1) return `${name} is not running. Cancel, and replay to another one.`;
+  return undefined;
 }
 
 /** @param {Replay} r */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, HeldKey, Page, Retry, Status, Subscription, View, Wait } from "./types.js" */
+/** @import { Child, Endpoint, HeldKey, Page, Retry, Status, Subscription, View, Wait } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
@@ -13,7 +13,20 @@ import { problemList } from "./problems.js";
 import { queuedCard } from "./queue.js";
 import { subscriptionsOf } from "./rates.js";
 import { scheduledMessageView } from "./scheduled.js";
-import { badge, card, empty, facts, heading, link, messageLink, pager, source, table, time } from "./widgets.js";
+import {
+  badge,
+  card,
+  empty,
+  emptyPage,
+  facts,
+  heading,
+  link,
+  messageLink,
+  pager,
+  source,
+  table,
+  time,
+} from "./widgets.js";
 
 const shownKeys = 10;
 
@@ -35,7 +48,11 @@ export async function retriesView(status, params) {
   const counts = status.counts_stale
     ? "Counts unknown"
     : `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
-  const above = [unlistedRetries(status, filters.subscription), localCard(status, subscriptionsOf(status))];
+  const above = [
+    unlistedRetries(status, filters.subscription),
+    brokerRetriesNotice(await get("endpoints"), filters.subscription),
+    localCard(status, subscriptionsOf(status)),
+  ];
   const { subscription: topic = "", endpoint = "", key = "" } = filters;
   const queued = () =>
     !state && queuedCard("Retries in queues", { endpoint, topic, key, state: "waiting", own: "true" });
@@ -52,7 +69,7 @@ export async function retriesView(status, params) {
   const retries = card(
     scope.some(Boolean) ? "Matching retries" : counts,
     pager(page, "retries", params),
-    page.items.length ? retriesTable(page.items) : none,
+    page.items.length ? retriesTable(page.items) : emptyPage(params, none),
   );
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
   return [title, h("div", {}, above, waitsCard(waits), heldKeysCard(keys)), retries, await queued()];
@@ -62,8 +79,32 @@ export async function retriesView(status, params) {
 function unlistedRetries(status, subscription) {
   const failing = (status.problems ?? [])
     .filter((p) => p.kind === "handlers_failing" && !(status.journal && p.messages === "retries"))
+    .filter((p) => p.messages !== "dead_letters")
     .filter((p) => !subscription || p.subscription === subscription);
   return problemList(status, failing);
+}
+
+/**
+ * Names the subscriptions whose retries wait at a broker that cannot list them.
+ * @param {Endpoint[]} endpoints
+ * @param {string} [only] the name of a subscription
+ */
+function brokerRetriesNotice(endpoints, only) {
+  const names = endpoints
+    .filter((e) => !e.capabilities.queue_search)
+    .flatMap((e) => e.explain.map((t) => ({ ...t, endpoint: e.name })))
+    .filter((t) => !only || t.subscription === only)
+    .filter((t) => t.profiles.some((p) => p.route === "nack" || p.route === "ack-timeout"))
+    .map((t) => `${t.subscription} on ${t.endpoint}`);
+  if (!names.length) return undefined;
+  return h(
+    "p.notice",
+    {},
+    `The retries of ${names.join(", ")} wait in the broker or stream file, so this page cannot count or list them. `,
+    "To keep them in the journal, set ",
+    h("code", {}, "retry: local"),
+    " in the service file, or add host.LocalRetries() in Go.",
+  );
 }
 
 /** @param {Retry[]} retries */

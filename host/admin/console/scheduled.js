@@ -8,7 +8,7 @@ import { plural } from "./format.js";
 import { copyableID, shellQuote } from "./ids.js";
 import { messageCard, payloadCell } from "./message.js";
 import { queuedCard } from "./queue.js";
-import { card, empty, facts, heading, link, messageLink, pager, table, time } from "./widgets.js";
+import { card, empty, emptyPage, facts, heading, link, messageLink, pager, table, time } from "./widgets.js";
 
 const showAll = () => link("Show all scheduled messages", "scheduled");
 
@@ -36,7 +36,7 @@ export async function scheduledView(status, params) {
     card(
       name ? "Matching message" : scope,
       name ? showAll() : pager(page, "scheduled", params),
-      page.items.length ? scheduledTable(page.items) : none,
+      page.items.length ? scheduledTable(page.items) : emptyPage(params, none),
     ),
     await queued(),
   ];

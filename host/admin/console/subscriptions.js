@@ -102,7 +102,8 @@ function traffic(status, only) {
 function pauseButton({ replicas }, { endpoint, subscription, paused, drops_overflow }) {
   const toggle = async () => {
     await post(`subscriptions/${paused ? "resume" : "pause"}`, { endpoint, subscription });
-    return `${paused ? "Resumed" : "Paused"} ${subscription}${replicas ? " on all replicas" : ""}.`;
+    if (replicas) return `${paused ? "Resumed" : "Paused"} ${subscription} on all replicas.`;
+    return paused ? `Resumed ${subscription}.` : `Paused ${subscription}. A restart of the service ends the pause.`;
   };
   if (paused || !drops_overflow) return button(paused ? "Resume" : "Pause", toggle);
   return button("Pause", () =>

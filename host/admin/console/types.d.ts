@@ -63,10 +63,13 @@ export interface Subscription {
   problem?: string;
   paused?: boolean;
   drops_overflow?: boolean;
+  moving?: boolean;
   local_retries?: number;
+  snoozed?: number;
   held_keys?: number;
   held?: number;
   backlog?: number;
+  backlog_unacked?: number;
   queued_retries?: number;
   queued_delayed?: number;
   oldest_handler?: string;
@@ -100,6 +103,7 @@ export interface Endpoint {
 
 export interface Profile {
   name?: string;
+  route: "nack" | "copy" | "local" | "ack-timeout" | "none";
   overview: {
     capabilities: string;
     retries: string;

@@ -6,8 +6,8 @@ import { fromNow } from "./format.js";
 
 const tones = {
   good: ["ready", "up", "open", "caught up", "done"],
-  warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped"],
-  bad: ["not ready", "offline", "down", "lost", "failing", "blocked"],
+  warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped", "partly failed"],
+  bad: ["not ready", "offline", "down", "lost", "failing", "failed", "blocked"],
 };
 
 /** @param {string} state */
@@ -25,7 +25,7 @@ export function link(text, route, params = {}) {
 
 /** Links to the search for a message ID. @param {string} [id] */
 export function messageLink(id) {
-  return id && link(h("code", {}, id), "search", { q: `message_id="${id}"` });
+  return id && link(h("code", {}, id), "search", { message_id: id });
 }
 
 /** @param {string} datetime */
@@ -80,6 +80,15 @@ export function table(rows, columns) {
     return h("tr", "id" in row ? { "data-key": String(row.id) } : {}, cells);
   });
   return h("div.scroll", {}, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+}
+
+/**
+ * Replaces a list that has no rows. A later page can become empty while earlier ones still have rows.
+ * @param {Record<string, string>} params
+ * @param {Child} none is shown if the whole list is empty
+ */
+export function emptyPage({ after }, none) {
+  return after ? empty("Nothing more on this page", "Choose First page to see the rest.") : none;
 }
 
 /** @param {Page<unknown>} page @param {string} route @param {Record<string, string>} params */
