@@ -94,3 +94,13 @@ Warning: Failing
 		step{"status " + server.URL, 0, "retries list JOURNAL --state parked --subscription mail\n\nFor details"},
 	)
 }
+
+func TestStatusShowsRetriesThatOnlyTheBrokerHolds(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "endpoints": [{"name": "in", "subscriptions": [
+			{"name": "busy", "backlog_unacked": 5, "counters": {"in_work": 4}},
+			{"name": "orders", "backlog_unacked": 47}]}]}`)
+	}))
+	defer server.Close()
+	runSteps(t, step{"status " + server.URL + "#token=t", ExitOK, "0 parked\nUnacked in orders on in: 47, which wait at the broker for a retry"})
+}
