@@ -64,13 +64,13 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 		case recovered != nil:
 			return om.panicked(ctx, d, recovered)
 		case matched:
-			result.Err = guard.Printable(result.Err)
+			result.Err, result.Stack = guard.Printable(result.Err), stackIn(err)
 			return om.applyBackoff(d, result)
 		}
 	}
 	result := settlement.HandlerResult{Snooze: explicit != nil && explicit.snooze}
 	result.Outcome, result.Err = outcomeOf(err)
-	result.Err = guard.Printable(result.Err)
+	result.Err, result.Stack = guard.Printable(result.Err), stackIn(err)
 	_, scheduleFailed := errors.AsType[*schedule.WriteError](err)
 	if explicit == nil && (om.isPublishOutage(err) || errors.Is(err, schemacodec.ErrUnavailable) || scheduleFailed) {
 		result.Snooze, result.Outage = true, true
@@ -86,6 +86,14 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 		result.Outcome.Kind, result.Outcome.After = core.OutcomeRetryAfter, max(result.Outcome.After, least.Delay)
 	}
 	return result
+}
+
+// stackIn returns the end of a failed command's output, or "" for any other error.
+func stackIn(err error) string {
+	if e, ok := errors.AsType[hostlink.StackError](err); ok {
+		return e.Stack(hostlink.Token{})
+	}
+	return ""
 }
 
 // outageResult returns the result of a handler call that failed through no fault of its message.

@@ -31,7 +31,7 @@ type Letter struct {
 // Details holds the fields of a [Letter] that a store never has to search or filter by.
 type Details struct {
 	ErrorType string    `json:"error_type,omitempty"` // the Go type of the error
-	Stack     string    `json:"stack,omitempty"`      // the stack trace, if the handler panicked
+	Stack     string    `json:"stack,omitempty"`      // the stack trace of a panic, or the end of a failed command's output
 	Attempts  uint64    `json:"attempts"`             // the number of attempts before the letter was stored; 0 if unknown
 	Replays   int       `json:"replays"`              // the number of failed replays
 	History   []Attempt `json:"history,omitempty"`    // the known attempts, oldest first

@@ -25,3 +25,10 @@ type HandlerDownError struct {
 }
 
 func (e *HandlerDownError) Error() string { return e.Reason }
+
+// StackError is a handler's error that has the end of its program's output. A dead letter
+// keeps that in place of a panic's stack.
+type StackError interface {
+	error
+	Stack(Token) string
+}

@@ -12,6 +12,8 @@
 //     graceful shutdown.
 //   - A command can write 512 KiB of output headers, to file descriptor 3. Output that is
 //     not forwarded is logged, up to the first and the last 4 KiB per stream and run.
+//   - The error of a persistent command has the standard error that was read since its request.
+//     That can include the last lines that it wrote for the message before.
 //   - A persistent command's reply can have 128 MiB and 10,000 levels of nesting.
 package command
 
@@ -156,7 +158,7 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		}
 	}
 	if terminated.Load() || state == nil || !state.Success() {
-		return core.Message{}, c.exitError(state, terminated.Load(), stderr, err)
+		return core.Message{}, c.exitError(state, terminated.Load(), stdout.end(), stderr.end(), err)
 	}
 	if !c.ReturnOutput {
 		return core.Message{}, nil

@@ -58,7 +58,7 @@ func TestFailedCommandReturnsAnExitError(t *testing.T) {
 		want         ExitError
 	}{
 		{"bad input", "exit 65", ExitError{Status: 65}},
-		{"dead letter", "echo first >&2; echo 'no such order' >&2; exit 70", ExitError{Status: 70, Stderr: "no such order"}},
+		{"dead letter", "echo first >&2; echo 'no such order' >&2; exit 70", ExitError{Status: 70, Stderr: "no such order", Output: "first\nno such order"}},
 		{"retry", "exit 75", ExitError{Status: 75}},
 		{"other", "exit 3", ExitError{Status: 3}},
 		{"signal", "kill -9 $$", ExitError{Status: -1, Signal: syscall.SIGKILL}},

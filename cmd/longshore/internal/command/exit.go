@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -19,7 +20,8 @@ type ExitError struct {
 	Status  int            // exit status, -1 after a signal
 	Signal  syscall.Signal // the signal that killed the command, or 0
 	Timeout time.Duration  // the timeout that expired, or 0
-	Stderr  string         // the line of its standard error that names the error
+	Stderr  string         // the line of its output that names the error
+	Output  string         // the end of its error output, if that has more than Stderr
 }
 
 // Error names the command, how it ended and the error that it wrote.
@@ -38,6 +40,9 @@ func (e *ExitError) Error() string {
 	}
 	return fmt.Sprintf("command %s: %s", e.Command, how)
 }
+
+// Stack implements [hostlink.StackError].
+func (e *ExitError) Stack(hostlink.Token) string { return e.Output }
 
 // Status is an exit status. It matches an [*ExitError] with that status in errors.Is.
 type Status int
@@ -67,12 +72,15 @@ func Interrupted(err error) bool {
 	return false
 }
 
-func (c *Command) exitError(state *os.ProcessState, timedOut bool, stderr *limitedBuffer, err error) error {
+func (c *Command) exitError(state *os.ProcessState, timedOut bool, stdout, stderr []byte, err error) error {
 	if state == nil {
 		return fmt.Errorf("wait for command %s: %w", c.Path, err)
 	}
-	_, _, end := stderr.ends(maxTailBytes)
-	e := &ExitError{Command: c.Path, Status: state.ExitCode(), Stderr: errorLine(end)}
+	output := errorOutput(state.ExitCode(), stdout, stderr)
+	e := &ExitError{Command: c.Path, Status: state.ExitCode(), Stderr: errorLine(output)}
+	if end := printableEnd(output); end != e.Stderr {
+		e.Output = end
+	}
 	if timedOut {
 		e.Timeout = c.Timeout
 	}

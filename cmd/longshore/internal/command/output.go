@@ -5,6 +5,7 @@ package command
 import (
 	"bytes"
 	"slices"
+	"sync/atomic"
 )
 
 // maxTailBytes is how much of the end of an output is remembered. A stack trace must fit, because
@@ -40,13 +41,19 @@ func (b *limitedBuffer) ends(n int) (start []byte, omitted int, end []byte) {
 	return b.kept, b.excess - len(end), end
 }
 
+// end returns the last maxTailBytes of the output.
+func (b *limitedBuffer) end() []byte {
+	return slices.Concat(lastBytes(b.kept, maxTailBytes-len(b.tail)), b.tail)
+}
+
 func lastBytes(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 
 // lineLogger logs a persistent command's standard error as it is written.
 type lineLogger struct {
-	command *Command
-	line    limitedBuffer
-	recent  limitedBuffer // remembers the end for error messages
+	command      *Command
+	line         limitedBuffer
+	recent       limitedBuffer // remembers the end for error messages
+	sinceRequest atomic.Int64  // bytes written since the latest request
 }
 
 func (l *lineLogger) Write(p []byte) (int, error) {
@@ -57,6 +64,7 @@ func (l *lineLogger) Write(p []byte) (int, error) {
 			l.flush()
 		}
 	}
+	l.sinceRequest.Add(int64(len(p)))
 	return l.recent.Write(p)
 }
 

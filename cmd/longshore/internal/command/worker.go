@@ -113,7 +113,7 @@ func (w *worker) awaitStart(ctx context.Context) error {
 		case isRunning && ctx.Err() == nil && time.Now().Before(deadline):
 			continue
 		}
-		if err := w.fail(ctx, sent, err, ""); errors.Is(err, ErrStart) {
+		if err := w.fail(ctx, sent, &stray, err, ""); errors.Is(err, ErrStart) {
 			return err
 		}
 		return ctx.Err()
@@ -126,6 +126,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 	defer context.AfterFunc(ctx, func() { w.setDeadline(time.Now()) })()
 
 	id := strconv.FormatUint(rand.Uint64(), 36)
+	w.stderr.sinceRequest.Store(0)
 	sent, err := w.stdin.Write(encodeRequest(id, in))
 	stray, advice := limitedBuffer{max: maxLoggedBytes}, defaultAdvice
 	defer w.command.logOutput("stdout", &stray)
@@ -143,7 +144,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 		}
 		advice = cmp.Or(why, advice)
 	}
-	return core.Message{}, w.fail(ctx, sent, err, advice)
+	return core.Message{}, w.fail(ctx, sent, &stray, err, advice)
 }
 
 // readLine reads one line. It avoids bufio.Scanner, which takes quadratic time on a
@@ -181,14 +182,18 @@ func (w *worker) hasUnreadInput() bool {
 
 // fail stops a worker that did not reply, and returns an error that explains why. sent
 // is the number of request bytes written.
-func (w *worker) fail(ctx context.Context, sent int, cause error, advice string) error {
+func (w *worker) fail(ctx context.Context, sent int, stdout *limitedBuffer, cause error, advice string) error {
 	timedOut, tooLong := errors.Is(cause, os.ErrDeadlineExceeded), errors.Is(cause, bufio.ErrTooLong)
 	grace := exitGrace
 	if timedOut || tooLong {
 		grace = 0
 	}
 	received := w.stop(grace) < int64(sent)
-	err := w.command.exitError(w.cmd.ProcessState, timedOut, &w.stderr.recent, w.waitErr)
+	stderr := w.stderr.recent.end()
+	if received { // earlier output is about other messages, whose data must stay out of this one's dead letter
+		stderr = lastBytes(stderr, int(min(w.stderr.sinceRequest.Load(), maxTailBytes)))
+	}
+	err := w.command.exitError(w.cmd.ProcessState, timedOut, stdout.end(), stderr, w.waitErr)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

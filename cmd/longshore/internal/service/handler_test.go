@@ -254,6 +254,16 @@ func TestBadInputStatusDeadLettersWithoutARetry(t *testing.T) {
 	}
 }
 
+func TestDeadLetterKeepsTheEndOfTheCommandsOutput(t *testing.T) {
+	for _, status := range []string{"1", "65"} { // an explicit retry, and an error rule
+		s := startHandler(t, hosttest.Group(), "max_attempts: 1, "+shellHandler("echo first >&2; echo last >&2; exit "+status, ""), "x")
+		dead := s.broker.WaitPublished(t, "dead", 1)[0]
+		if got := dead.Headers.Value(core.StackHeader); got != "first last" {
+			t.Errorf("status %s: got the stack %q, want both lines", status, got)
+		}
+	}
+}
+
 func TestSplitLinesForwardsZeroOrMoreMessages(t *testing.T) {
 	s := startHandler(t, hosttest.Group(), shellHandler("cat", "split_lines: true"), "", "a\n", "b\r\n\nc")
 	s.Wait()

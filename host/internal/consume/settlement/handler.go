@@ -76,7 +76,7 @@ func (d *Delivery) cloneData() {
 type HandlerResult struct {
 	Outcome core.Outcome
 	Err     error  // the error for the log and the dead letter
-	Stack   string // the stack trace, after a panic
+	Stack   string // the stack trace of a panic, or the end of a failed command's output
 	Thrown  string // the panic value, if Err does not describe it
 	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
 	// none is. They are queued in order before the worker's next delivery. They wait
