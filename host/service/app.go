@@ -48,7 +48,8 @@ type App struct {
 // gives the outbox. The service closes both. Postgres fails if the journal is a SQLite file.
 //
 // The pool tries the journal's primary first, unless the URL sets target_session_attrs. It accepts a
-// standby, so reads work during a failover. When a server refuses a write as read-only, that write
+// standby, so reads work during a failover. It then looks for a primary every second, and returns to it.
+// When a server refuses a write as read-only, that write
 // fails. The pool then replaces its connections, if a new one can write. It checks that at
 // most once a second.
 func (a *App) Postgres() (*pgxpool.Pool, *pgjournal.Journal, error) {

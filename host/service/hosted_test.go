@@ -258,6 +258,24 @@ func TestApplicationsPoolFindsThePrimaryUnlessTheURLChooses(t *testing.T) {
 	}
 }
 
+func TestApplicationsPoolReturnsToARestartedPrimary(t *testing.T) {
+	t.Parallel()
+	primary, standby := postgres.NewPair(t)
+	a := newHostedApplication(t, postgres.PairURL(primary, standby))
+	a.start()
+	readsFrom := func(wantStandby bool) func() bool {
+		return func() bool {
+			var onStandby bool
+			err := a.pool.QueryRow(t.Context(), "SELECT pg_is_in_recovery()").Scan(&onStandby)
+			return err == nil && onStandby == wantStandby
+		}
+	}
+	primary.ShutDown(t)
+	waittest.Until(t, "the pool reads from the standby", readsFrom(true))
+	primary.Start(t)
+	waittest.Until(t, "the pool reads from the primary", readsFrom(false))
+}
+
 // The settings are those of docs/reference/hosted.md.
 func TestPoolMaxConnsLeavesRoomBehindASessionPooler(t *testing.T) {
 	t.Parallel()

@@ -28,7 +28,7 @@ const poolCloseTimeout = 500 * time.Millisecond
 // Journal is a PostgreSQL journal that owns its connection pool.
 type Journal struct {
 	*pgjournal.Journal
-	pool *pgxpool.Pool
+	pool *appPool
 }
 
 // Open opens the journal that c configures. It changes the schema only if c.Migrate is set.
@@ -58,7 +58,7 @@ func Open(ctx context.Context, c storage.Config) (*Journal, error) {
 }
 
 // Pool returns the pool for the application's queries. The journal has connections of its own.
-func (j *Journal) Pool() *pgxpool.Pool { return j.pool }
+func (j *Journal) Pool() *pgxpool.Pool { return j.pool.Pool }
 
 // Close closes the journal and its pool.
 func (j *Journal) Close() error {

@@ -5,6 +5,7 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"os"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/time/rate"
 
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/client/pgprepare"
@@ -33,10 +35,18 @@ const searchInterval = time.Second
 // service has no more of them than it has inbox workers.
 const inboxConnections = 16
 
+// appPool is the pool for the application's queries.
+type appPool struct {
+	*pgxpool.Pool
+	onStandby  chan struct{} // signals that a connection has reached a standby
+	stopSearch context.CancelFunc
+	searching  sync.WaitGroup
+}
+
 // newPool returns a pool that has not connected yet. It follows a failover by trying the journal's primary first.
-// It does not check the server itself: a standby can still serve reads, and a busy pooler would delay
-// the check past connect_timeout.
-func newPool(ctx context.Context, url string, primary *pgclient.PrimaryFinder) (pool *pgxpool.Pool, err error) {
+// It does not refuse a standby, which can still serve reads, and a busy pooler would delay
+// that check past connect_timeout.
+func newPool(ctx context.Context, url string, primary *pgclient.PrimaryFinder) (*appPool, error) {
 	c, err := parse(url)
 	if err != nil {
 		return nil, err
@@ -50,8 +60,10 @@ func newPool(ctx context.Context, url string, primary *pgclient.PrimaryFinder) (
 		}
 		return conn, err
 	}
+	pool := &appPool{onStandby: make(chan struct{}, 1)}
 	if !choosesServer(url, c) {
 		beforeConnect(c, primary.Prefer)
+		c.ConnConfig.AfterConnect = pgclient.InSequence(c.ConnConfig.AfterConnect, pool.noteStandby)
 	}
 	onError, search := c.ConnConfig.OnPgError, &writableSearch{config: c, limit: rate.NewLimiter(rate.Every(searchInterval), 1)}
 	c.ConnConfig.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) (keepOpen bool) {
@@ -60,7 +72,69 @@ func newPool(ctx context.Context, url string, primary *pgclient.PrimaryFinder) (
 		}
 		return onError(conn, e)
 	}
-	return pgxpool.NewWithConfig(ctx, c)
+	pool.Pool, err = pgxpool.NewWithConfig(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	ctx, pool.stopSearch = context.WithCancel(context.WithoutCancel(ctx))
+	pool.searching.Go(func() { pool.returnToPrimary(ctx, primary) })
+	return pool, nil
+}
+
+// Close closes the pool's connections, and waits for those that are in use.
+func (p *appPool) Close() {
+	p.stopSearch()
+	p.searching.Wait()
+	p.Pool.Close()
+}
+
+// noteStandby starts the search for the primary if conn has reached a standby. It costs no query on a primary.
+func (p *appPool) noteStandby(ctx context.Context, conn *pgconn.PgConn) error {
+	if conn.ParameterStatus("in_hot_standby") != "on" {
+		return nil
+	}
+	// Ask the server too, because a pooler can repeat the status from before a promotion.
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	err := pgconn.ValidateConnectTargetSessionAttrsPrimary(ctx, conn)
+	if !errors.Is(err, pgconn.ErrStandbyConnection) {
+		return err
+	}
+	select {
+	case p.onStandby <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// returnToPrimary replaces connections to a standby as soon as a primary answers. A pool that only reads
+// gets no error from a standby, and would miss committed rows until its connections expire.
+func (p *appPool) returnToPrimary(ctx context.Context, primary *pgclient.PrimaryFinder) {
+	for {
+		select {
+		case <-p.onStandby:
+		case <-ctx.Done():
+			return
+		}
+		if !p.awaitPrimary(ctx, primary) {
+			return
+		}
+		select {
+		case <-p.onStandby: // Reset replaces that connection too
+		default:
+		}
+		p.Reset()
+	}
+}
+
+// awaitPrimary waits until a primary accepts a connection. It returns false if ctx ends first.
+func (p *appPool) awaitPrimary(ctx context.Context, primary *pgclient.PrimaryFinder) bool {
+	for backoff.Sleep(ctx, searchInterval) {
+		if tryConnect(ctx, p.Config(), primary.Configure) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // writableSearch finds out whether a pool's new connections could write. A database can stay read-only for
@@ -80,21 +154,25 @@ func (s *writableSearch) start(found func()) {
 	go func() {
 		defer done()
 		defer s.running.Unlock()
-		if s.connect() == nil {
+		if tryConnect(context.Background(), s.config, requireWritable) == nil {
 			found()
 		}
 	}()
 	<-waiting.Done()
 }
 
-// connect opens and closes one connection that must be writable.
-func (s *writableSearch) connect() error {
-	ctx, config := context.Background(), s.config.ConnConfig.Copy()
-	if err := s.config.BeforeConnect(ctx, config); err != nil {
+func requireWritable(c *pgconn.Config) {
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, pgclient.ConnectTimeout)
+	c.ValidateConnect = pgclient.InSequence(c.ValidateConnect, pgconn.ValidateConnectTargetSessionAttrsReadWrite)
+}
+
+// tryConnect opens and closes one connection outside a pool.
+func tryConnect(ctx context.Context, pool *pgxpool.Config, configure func(*pgconn.Config)) error {
+	config := pool.ConnConfig.Copy()
+	if err := pool.BeforeConnect(ctx, config); err != nil {
 		return err
 	}
-	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, pgclient.ConnectTimeout)
-	config.ValidateConnect = pgclient.InSequence(config.ValidateConnect, pgconn.ValidateConnectTargetSessionAttrsReadWrite)
+	configure(&config.Config)
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
 	if err == nil {
 		_ = conn.Close(ctx)
