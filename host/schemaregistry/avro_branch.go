@@ -126,7 +126,7 @@ func naturalKinds(t reflect.Type) []string {
 	case reflect.TypeFor[big.Rat]():
 		return []string{atype.Decimal}
 	case reflect.TypeFor[json.Number]():
-		return []string{atype.Long, atype.Int, atype.Double}
+		return []string{atype.Decimal, atype.Long, atype.Int, atype.Double} // a decoded json.Number was a decimal
 	}
 	// A TextMarshaler could be meant as text, or as its number or bytes. Only a UUID is unambiguous.
 	if t.Kind() != reflect.String && reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()) {

@@ -71,6 +71,36 @@ func TestEachLogicalTypeInBothDirections(t *testing.T) {
 	}
 }
 
+func TestDecimalInAMapIsANumberThatKeepsItsScale(t *testing.T) {
+	const amount = "\x04\x04\xe2"
+	money := decimalAvro(16, 2)
+	for name, c := range map[string]struct {
+		avroType, body, want string
+		option               Option
+	}{
+		"field":        {money, amount, `12.50`, nil},
+		"fixed":        {fixedAvro(3, `"decimal","precision":4,"scale":3`), "\xff\xff\x6a", `-0.150`, nil},
+		"big-decimal":  {logical("bytes", "big-decimal"), "\x06\x02\x0f\x02", `1.5`, nil},
+		"nullable":     {arrayOf(`["null",` + money + "]"), "\x04\x00\x02" + amount + "\x00", `[null,12.50]`, nil},
+		"union":        {`["double","string",` + money + "]", "\x04" + amount, `12.50`, nil},
+		"tagged union": {`["null",` + money + "]", "\x02" + amount, `{"bytes":12.50}`, TaggedUnions()},
+		"map":          {`{"type":"map","values":` + money + "}", "\x02\x02k" + amount + "\x00", `{"k":12.50}`, nil},
+		"record":       {avroText("Line", `{"name":"sum","type":`+money+"}"), amount, `{"sum":12.50}`, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServer(t)
+			id := s.add("orders-value", sr.TypeAvro, withAvro(c.avroType))
+			r := s.client(c.option)
+			var decoded map[string]any
+			check(t, r.Codec().Unmarshal(append(frame(id, nil), c.body...), &decoded))
+			got, err := json.Marshal(decoded["v"])
+			check(t, err)
+			equal(t, string(got), c.want)
+			wantPayload(t, r, Avro, decoded, id, c.body)
+		})
+	}
+}
+
 func TestWritersUnitIsConverted(t *testing.T) {
 	micros, exact := varint(moment.UnixMicro()), moment.Truncate(time.Microsecond)
 	stamp := func(field, unit string) string { return avroText("Stamp", `{"name":`+field+`,"type":`+unit+`}`) }

@@ -4,7 +4,9 @@ package schemaregistry
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"math/big"
 	"reflect"
 
 	"github.com/twmb/avro"
@@ -15,6 +17,7 @@ import (
 //
 // The Avro library decodes any branch of a union into the same Go variable. If the branch matters to
 // the Go type, the reader decodes the payload a second time, with branch names, and walks both results.
+// It does the same to find the scale of a decimal in an interface value.
 type avroReader struct {
 	binding       *avroBinding
 	schema        *avro.Schema // the writer's schema, resolved against the reader's if there is one
@@ -36,6 +39,7 @@ func newAvroReader(writer, reader *avroRecord, resolved *avro.Schema, t reflect.
 		switch {
 		case t.Kind() == reflect.Interface || t.Kind() == reflect.Map:
 			r.buildsMaps = r.buildsMaps || len(a.members) > 0
+			r.needsBranches = r.needsBranches || logicalTypeOf(a).family() == atype.Decimal
 		case t.Kind() != reflect.Struct:
 		case b.isChoice(t, a):
 			r.needsBranches = true
@@ -90,8 +94,12 @@ func (r *avroReader) complete(a *avroType, tagged any, v reflect.Value) error {
 		v = v.Elem()
 	}
 	switch {
-	case tagged == nil || !v.IsValid() || v.Kind() == reflect.Interface:
+	case tagged == nil || !v.IsValid():
 		return nil
+	case v.Kind() == reflect.Interface:
+		if v.CanSet() && !v.IsNil() {
+			v.Set(reflect.ValueOf(r.withNumbers(a, tagged, v.Interface())))
+		}
 	case a.kind == avroUnion:
 		return r.completeUnion(a, tagged.(map[string]any), v)
 	case r.binding.isChoice(v.Type(), a):
@@ -118,6 +126,58 @@ func (r *avroReader) complete(a *avroType, tagged any, v reflect.Value) error {
 	return nil
 }
 
+// withNumbers replaces each decimal in an untyped value with a json.Number. The library's *big.Rat has
+// no scale, and its JSON is a fraction such as "25/2". Maps and slices are changed in place.
+func (r *avroReader) withNumbers(a *avroType, tagged, value any) any {
+	members, _ := tagged.(map[string]any)
+	if a.kind == avroUnion {
+		return r.unionWithNumbers(a, members, value)
+	}
+	switch value := value.(type) {
+	case *big.Rat:
+		return decimalNumber(value, logicalTypeOf(a).scale)
+	case []any:
+		items, _ := tagged.([]any)
+		for i := range min(len(items), len(value)) {
+			value[i] = r.withNumbers(a.members[0], items[i], value[i])
+		}
+	case map[string]any:
+		replace := func(key string, member *avroType) {
+			if entry := value[key]; entry != nil {
+				value[key] = r.withNumbers(member, members[key], entry)
+			}
+		}
+		for i, field := range a.node.Fields {
+			replace(field.Name, a.members[i])
+		}
+		if a.kind == atype.Map {
+			for key := range value {
+				replace(key, a.members[0])
+			}
+		}
+	}
+	return value
+}
+
+func (r *avroReader) unionWithNumbers(union *avroType, tagged map[string]any, value any) any {
+	branch := union.branch(func(b *avroType) bool { return tagged[b.name] != nil })
+	if branch == nil {
+		return value
+	}
+	if wrapper, ok := value.(map[string]any); ok && r.binding.taggedUnions {
+		wrapper[branch.name] = r.withNumbers(branch, tagged[branch.name], wrapper[branch.name])
+		return wrapper
+	}
+	return r.withNumbers(branch, tagged[branch.name], value)
+}
+
+// decimalNumber formats a decimal exactly, with at least scale digits after the point. A big-decimal's
+// type has no scale.
+func decimalNumber(value *big.Rat, scale int) json.Number {
+	needed, _ := value.FloatPrec()
+	return json.Number(value.FloatString(max(scale, needed)))
+}
+
 func (r *avroReader) completeUnion(union *avroType, tagged map[string]any, v reflect.Value) error {
 	branch := union.branch(func(b *avroType) bool { return tagged[b.name] != nil })
 	if err := r.binding.checkBranch(union, branch, v.Type()); err != nil {
@@ -137,6 +197,9 @@ func (r *avroReader) completeMember(a *avroType, tagged any, v reflect.Value, na
 		return r.complete(a, tagged, field.of(v))
 	case reflect.Map:
 		key := reflect.ValueOf(name).Convert(v.Type().Key())
+		if !v.MapIndex(key).IsValid() {
+			return nil
+		}
 		entry := reflect.New(v.Type().Elem()).Elem() // a map's own entries cannot be changed in place
 		entry.Set(v.MapIndex(key))
 		err := r.complete(a, tagged, entry)

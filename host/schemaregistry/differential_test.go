@@ -200,6 +200,9 @@ func describe(v reflect.Value) any {
 		return fmt.Sprintf("float %016x", math.Float64bits(v.Float()))
 	case []byte:
 		return fmt.Sprintf("bytes %x", value)
+	case json.Number:
+		exact, _ := new(big.Rat).SetString(string(value))
+		return "decimal " + exact.RatString()
 	case big.Rat:
 		return "decimal " + value.RatString()
 	case time.Time:
