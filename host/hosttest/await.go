@@ -67,7 +67,7 @@ func (s *Service) awaitReady() error {
 	ok, inTime := s.poll(s.waitTimeout(), s.host.Ready)
 	switch {
 	case ok:
-		return nil
+		return s.checkDeclaredNames()
 	case !inTime:
 		return fmt.Errorf("the host is not ready after %v: %s", s.waitTimeout(), s.state())
 	case s.err != nil:
@@ -108,6 +108,11 @@ func (s *Service) cleanup() {
 	s.cancel()
 	s.awaitEnd()
 	s.awaitResponders()
+	for _, b := range s.brokers {
+		if clash := b.publishedClash(); clash != "" && !s.tb.Failed() {
+			s.tb.Errorf("hosttest: %s", clash)
+		}
+	}
 	if s.ended() && s.err != nil && !s.errReported.Load() {
 		s.tb.Errorf("hosttest: the host ended with an error: %v%s", s.err, s.reports())
 	}

@@ -34,6 +34,7 @@ type Broker struct {
 	destinations map[string]core.Publishing
 	running      map[string]process.Generation // the latest plugin instance of each endpoint, by endpoint name
 	services     []*Service
+	clash        string // see publishedClash
 }
 
 // BrokerOption configures a broker.
@@ -113,7 +114,8 @@ func NewBroker(opts ...BrokerOption) *Broker {
 // Transport settings and options are not validated.
 //
 // The endpoints share the broker's queues. If two of them use the same name for
-// different things, use [ReplaceEach].
+// different things, use [ReplaceEach]. The test fails if a destination on one transport
+// would reach a subscription on another.
 func (b *Broker) Replace() host.Option {
 	return host.WithPlugins(func(_ string, p host.Plugin, s any) (host.Plugin, any) { return b.substitute(p, s) })
 }
@@ -135,6 +137,9 @@ func (b *Broker) substitute(p host.Plugin, s any, source ...core.Capabilities) (
 	fake := newTransport(b, source)
 	spec := specOf(p)
 	fake.eventPrefix, fake.replaced = spec.CloudEventsPrefix, fallback.For(spec.Name)
+	if spec.Name != transportName {
+		fake.realName = spec.Name
+	}
 	plugin := host.Plugin{Name: transportName, InProcess: fake, Optional: p.Optional}
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
 		return plugin, s // keep settings that cannot be encoded, so that startup reports them

@@ -43,6 +43,35 @@ func TestFailedWaitReportsWhereMessagesAre(t *testing.T) {
 	})
 }
 
+func TestOneNameOnTwoTransportsFailsAtOnce(t *testing.T) {
+	const want = `on kafka would reach the subscription "orders`
+	build := func(b *hosttest.Broker) (h *host.Host, in, out *host.Endpoint) {
+		h = host.New(b.Replace())
+		return h, h.Endpoint("in", host.Plugin{Name: "mqtt"}, nil), h.Endpoint("out", host.Plugin{Name: "kafka"}, nil)
+	}
+	bubble(t, func(t *testing.T) {
+		atStartup := fails(t, func(tb testing.TB) {
+			h, in, out := build(hosttest.NewBroker())
+			host.Handle[[]byte](in.Subscription("orders"), nil, host.Forward(out.To("orders")))
+			hosttest.Start(tb, h)
+		})
+		wantContains(t, atStartup, want, "ReplaceEach")
+
+		b := hosttest.NewBroker()
+		atPublish := fails(t, func(tb testing.TB) {
+			h, in, out := build(b)
+			host.Handle[[]byte](in.Subscription("orders*"), nil, host.Forward(out.To("orders.eu")))
+			s := hosttest.Start(tb, h)
+			b.Deliver("orders.eu", hosttest.Text("x"))
+			s.Wait()
+		})
+		wantContains(t, atPublish, want, "ReplaceEach")
+		if got := len(b.Published("orders.eu")); got > 1 {
+			t.Errorf("the message was forwarded %d times, want at most once", got)
+		}
+	})
+}
+
 func TestWaitLimitAppliesOutsideSynctest(t *testing.T) {
 	text := fails(t, func(tb testing.TB) {
 		hosttest.NewBroker(hosttest.WaitLimit(10*time.Millisecond)).WaitVerdicts(tb, "orders", 1)

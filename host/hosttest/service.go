@@ -24,6 +24,7 @@ type Service struct {
 	tb          testing.TB
 	host        *host.Host
 	brokers     []*Broker
+	replaced    []*fakeTransport     // the endpoints that stand in for a real transport
 	journal     *memjournal.Database // nil unless the host uses the journal of StartService
 	cancel      context.CancelFunc
 	running     context.Context //nolint:containedctx // cancelled when Run has returned
@@ -112,6 +113,7 @@ func (s *Service) launch(h *host.Host) (inProcess []pluginapi.Transport, reporte
 	notified := make(chan struct{})
 	hostlink.Of(h).OnRun(func(p hostlink.Parts) {
 		inProcess, reported, s.readScheduled = p.InProcess, true, p.ReadScheduled
+		s.replaced = introduce(p.InProcess)
 		close(notified)
 	})
 	go func() {

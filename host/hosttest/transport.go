@@ -22,14 +22,22 @@ type fakeTransport struct {
 
 	eventPrefix *string            // the CloudEvents prefix of the replaced transport, if known
 	replaced    fallback.Transport // the replaced transport's defaults, which say when it orders messages by key
+	realName    string             // the replaced transport's name; empty if the test chose this one
+
+	// The broker's mutex guards the following fields.
+	usage     pluginapi.Usage
+	strangers []*fakeTransport // the host's other endpoints on this broker that replace another transport
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)
 
 func newTransport(b *Broker, source []core.Capabilities) *fakeTransport {
-	return &fakeTransport{broker: b, source: source, memory: transport.New(
+	t := &fakeTransport{broker: b, source: source}
+	t.memory = transport.New(
 		transport.Dial(b.queues.Dial), transport.Match(b.match), transport.ReportHandoffs(),
-	)}
+		transport.OnInspect(t.recordUsage), transport.OnPublish(t.checkPublish),
+	)
+	return t
 }
 
 // Describe returns the memory transport's spec, with schemas that accept anything.

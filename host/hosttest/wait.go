@@ -126,6 +126,9 @@ func (b *Broker) limitReached() bool {
 }
 
 func (b *Broker) describeLimit() string {
+	if clash := b.publishedClash(); clash != "" {
+		return clash
+	}
 	text := fmt.Sprintf("the broker has made %d deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop", b.messageLimit)
 	b.view(func(v memory.View) {
 		if m, ok := v.LoopingMessage(); ok {

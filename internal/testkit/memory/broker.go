@@ -98,6 +98,13 @@ func Matches(subscription, queue string) bool {
 // transports. Call Match before a plugin connects.
 func (b *Broker) Match(f func(subscription, queue string) bool) { b.match = f }
 
+// Halt stops all deliveries, as if the broker had reached its Limit.
+func (b *Broker) Halt() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.limitReached = true
+}
+
 // Limit stops a test whose messages loop forever. The broker stops delivering after n
 // deliveries, and refuses publishes after n messages. See [View.LimitReached]. Call
 // Limit before a plugin connects.

@@ -74,7 +74,7 @@ func (b *Broker) wasSubscribed(queue string) bool {
 	return false
 }
 
-// LimitReached reports whether Limit or LimitRedeliveries has stopped the broker.
+// LimitReached reports whether Limit, LimitRedeliveries or Halt has stopped the broker.
 func (v View) LimitReached() bool { return v.b.limitReached }
 
 // LoopingMessage returns the message that exceeded LimitRedeliveries, if any.

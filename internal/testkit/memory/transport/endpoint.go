@@ -31,6 +31,7 @@ func (e *endpoint) logger() *slog.Logger {
 
 // Inspect reports the capabilities and findings that the settings specify.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
+	e.transport.onInspect(u)
 	var in pluginapi.Inspection
 	if err := e.link.reachPoint(context.Background(), memory.AtInspect, ""); err != nil {
 		in.Findings = []pluginapi.Finding{{Message: err.Error(), Fix: "remove the injected failure"}}

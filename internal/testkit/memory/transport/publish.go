@@ -36,6 +36,7 @@ func (c *conn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	batch := &publishBatch{link: c.link}
 	for i := range msgs {
 		m := &msgs[i]
+		c.endpoint.transport.onPublish(m.Message.Name)
 		p, _ := c.endpoint.settings.Destination(m.Message.Name).Publishing("")
 		report := func(r pluginapi.Receipt) { done(i, r) }
 		headers, f := checkMessage(m, p)

@@ -52,19 +52,27 @@ func SubscribeWith(subscribe func(context.Context, pluginapi.Registration) (plug
 // ReportStats makes the transport's subscriptions report the result of stats.
 func ReportStats(stats func() pluginapi.Stats) Option { return func(t *Transport) { t.stats = stats } }
 
+// OnInspect makes the transport call f with the subscriptions and destinations that the host declares.
+func OnInspect(f func(pluginapi.Usage)) Option { return func(t *Transport) { t.onInspect = f } }
+
+// OnPublish makes the transport call f with each message's destination, before it sends the message.
+func OnPublish(f func(name string)) Option { return func(t *Transport) { t.onPublish = f } }
+
 // Transport is the memory transport.
 type Transport struct {
 	dial            func(ctx context.Context, address string) (net.Conn, error)
 	match           func(subscription, name string) bool
 	subscribe       func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)
 	stats           statsFunc
+	onInspect       func(pluginapi.Usage)
+	onPublish       func(name string)
 	reportsHandoffs bool
 	earlyLink       *link // the broker connection that DialEarly opened, if any
 }
 
 // New returns the transport.
 func New(opts ...Option) *Transport {
-	t := &Transport{dial: dialUnix, match: memory.Matches}
+	t := &Transport{dial: dialUnix, match: memory.Matches, onInspect: func(pluginapi.Usage) {}, onPublish: func(string) {}}
 	for _, o := range opts {
 		o(t)
 	}
