@@ -41,6 +41,7 @@ type LocateError struct {
 	Name             string
 	Candidates       []Candidate // in search order
 	Installed        []string    // names of the other transports that are installed
+	onlyLocked       bool        // VersionsDir has a build, which only a lock file can select
 	builtByGoCommand bool        // go run or go test built this program
 }
 
@@ -107,6 +108,9 @@ func (e *LocateError) Fix() string {
 		// Unlike go get -tool, this command keeps the version that go.mod already
 		// requires, and works with an unpublished clone.
 		install = "go mod edit -tool " + pkg + " && go mod tidy"
+	}
+	if e.onlyLocked {
+		return "it is installed only for locked services, as by plugin sync; use a service with its lock file, or run: " + install
 	}
 	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, install)
 	if len(e.Installed) > 0 {
@@ -176,7 +180,7 @@ func Locate(name, path string) (string, error) {
 		}
 		notFound.Candidates = append(notFound.Candidates, Candidate{Origin: f.Origin, Path: candidate, Reason: problem.reason})
 	}
-	notFound.Installed = installedNames()
+	notFound.Installed, notFound.onlyLocked = installedNames(), hasStoredBuild(name)
 	return "", &StartError{Name: name, Stage: StageLocate, Reason: "not found: " + notFound.describeCandidates(), Fix: notFound.Fix(), Err: notFound}
 }
 

@@ -3,7 +3,9 @@
 package process
 
 import (
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -20,6 +22,14 @@ func VersionPath(dir, name, checksum string) string {
 	}
 	digits := strings.ToLower(strings.TrimPrefix(checksum, checksumPrefix))
 	return filepath.Join(dir, VersionsDir, name, digits, handshake.FilePrefix+name)
+}
+
+// hasStoredBuild reports whether VersionsDir has any build of a plugin.
+func hasStoredBuild(name string) bool {
+	builds, _ := os.ReadDir(filepath.Join(DataDir(), VersionsDir, name)) // an unreadable directory has no usable build
+	return slices.ContainsFunc(builds, func(build os.DirEntry) bool {
+		return checkExecutable(VersionPath(DataDir(), name, checksumPrefix+build.Name())) == nil
+	})
 }
 
 // LocateBuild returns the path of the installed build with the given checksum, or "".

@@ -322,3 +322,15 @@ func TestLocateErrorEndsWithAnInstallCommand(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestMissingPluginThatOnlyLockedServicesHaveIsExplained(t *testing.T) {
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	path := VersionPath(DataDir(), "harbour", checksumPrefix+strings.Repeat("0", 64))
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Locate("harbour", "")
+	if err == nil || !strings.Contains(err.Error(), "only for locked services") {
+		t.Errorf("got %v, want it to say that only locked services have the plugin", err)
+	}
+}
