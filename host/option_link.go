@@ -75,7 +75,7 @@ func serveLinked(linked map[string]pluginapi.Transport, name string) {
 			name, slices.Sorted(maps.Keys(linked)))
 		os.Exit(1)
 	}
-	process.ShowOwnName()
+	process.BecomeLinked(name)
 	defer gctune.AddBallast()() // as the separate plugins do
 	pluginapi.Serve(linked[name])
 }

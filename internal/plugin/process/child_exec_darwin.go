@@ -48,5 +48,5 @@ func (p *program) execPath() (path string, err error) {
 // ownExecutable returns the path from which the running program was started.
 func ownExecutable() (string, error) { return os.Executable() }
 
-// ShowOwnName does nothing, because ps already shows argv[0].
-func ShowOwnName() {}
+// showName does nothing, because ps already shows argv[0].
+func showName(string) {}

@@ -5,7 +5,6 @@ package process
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -46,7 +45,7 @@ func (p *program) execPath() (path string, err error) {
 // ownExecutable returns a path that leads to the running program, even after its file was replaced or deleted.
 func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
-// ShowOwnName makes ps and top show argv[0] for this process. They would show "exe" for a linked transport.
-func ShowOwnName() {
-	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(os.Args[0])), 0) // the name is only a convenience
+// showName sets the name that ps and top show for this process. They would show "exe" for a linked transport.
+func showName(name string) {
+	_ = os.WriteFile("/proc/self/comm", []byte(name), 0) // the name is only a convenience
 }

@@ -14,24 +14,35 @@ import (
 // A linked transport is compiled into the host's program, which starts itself again to serve it. The child's
 // argv[0] is the transport's usual file name.
 
-// envLinked is "1" in the child of a linked transport. The name alone could be that of a separate plugin.
+// envLinked names the transport in the child that serves it. An emulator may replace argv[0], and argv[0] alone
+// could be that of a separate plugin.
 const envLinked = "LONGSHORE_LINKED"
 
 const linkedFix = "link the transports first thing in main, because earlier code also runs in each plugin, " +
 	"without the service's arguments and environment"
 
-// RequestedTransport returns the transport that this process should serve, going by its name.
+// RequestedTransport returns the transport that this process should serve, going by its name or else its environment.
 func RequestedTransport() (name string, ok bool) {
-	if len(os.Args) == 0 {
-		return "", false
+	if len(os.Args) > 0 {
+		if name, ok := strings.CutPrefix(filepath.Base(os.Args[0]), handshake.FilePrefix); ok {
+			return name, true
+		}
 	}
-	return strings.CutPrefix(filepath.Base(os.Args[0]), handshake.FilePrefix)
+	name = os.Getenv(envLinked)
+	return name, name != ""
+}
+
+// BecomeLinked prepares this process to serve a linked transport. Programs that it starts afterwards are not
+// taken for plugins.
+func BecomeLinked(name string) {
+	_ = os.Unsetenv(envLinked) // cannot fail on Unix
+	showName(handshake.FilePrefix + name)
 }
 
 // CheckNotLinkedChild returns an error if this process was started to serve a linked transport. It must then not
 // run a host.
 func CheckNotLinkedChild() error {
-	if _, ok := RequestedTransport(); ok && os.Getenv(envLinked) == "1" {
+	if os.Getenv(envLinked) != "" {
 		return errors.New("this process was started as a plugin, but tried to run a service: " + linkedFix)
 	}
 	return nil

@@ -57,7 +57,7 @@ func (r *procRunner) runnerFunc(_ hclog.Logger, cmd *exec.Cmd, _ string) (runner
 		cmd.Env = append(cmd.Env, fmt.Sprintf("%s=%d", memlimit.Variable, limit))
 	}
 	if r.options.Linked {
-		cmd.Env = append(cmd.Env, envLinked+"=1")
+		cmd.Env = append(cmd.Env, envLinked+"="+r.options.Name)
 	}
 	r.env = environ(r.options.Env, cmd.Env, r.dir.path, r.options.Stdio != nil)
 	return r, nil
