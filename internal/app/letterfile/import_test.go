@@ -38,7 +38,7 @@ func (r *recorder) AddDeadLetters(_ context.Context, page []dlq.Letter) (int, er
 func sample() dlq.Letter {
 	at := time.Date(2020, 1, 2, 3, 4, 5, 6, time.UTC)
 	return dlq.Letter{
-		ID: "7", MessageID: "m", Endpoint: "in", Subscription: "a@b/c", Time: at, Error: "<late>", Carry: []byte{0, 1},
+		ID: "7", MessageID: "m", Endpoint: "in", Subscription: "a@b/c", Time: at, Error: "<late>\u009b\u202e", Carry: []byte{0, 1},
 		Message: core.Message{Name: "café", Payload: []byte("old"), Headers: core.Headers{{Name: "k", Value: []byte{0xff, 0}}, {Name: "k"}}},
 		Details: dlq.Details{
 			Attempts: 2, Replays: 1, ErrorType: "E", Stack: "s\n", Identity: []byte{9}, Unreadable: true, Edited: at.Add(time.Hour),
@@ -56,6 +56,12 @@ func export(t testing.TB, l dlq.Letter) string {
 		t.Fatal(err)
 	}
 	return b.String()
+}
+
+func TestExportEscapesWhatATerminalWouldActOn(t *testing.T) {
+	if got := export(t, sample()); !strings.Contains(got, `"<late>\u009b\u202e"`) {
+		t.Errorf("got %q, want the error escaped", got)
+	}
 }
 
 func TestExportRoundTripsHoweverItWasSaved(t *testing.T) {

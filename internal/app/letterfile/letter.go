@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // KeyHeader holds a message's key.
@@ -66,7 +67,7 @@ func New(l journal.DeadLetter) Letter {
 
 // Write writes l as one line.
 func Write(w io.Writer, l journal.DeadLetter) error {
-	out := json.NewEncoder(w)
+	out := json.NewEncoder(term.EscapeJSON(w))
 	out.SetEscapeHTML(false)
 	return out.Encode(New(l))
 }

@@ -188,7 +188,7 @@ func (a *App) logger(to io.Writer) (*slog.Logger, error) {
 	case "text":
 		return slog.New(slog.NewTextHandler(to, opts)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(to, opts)), nil
+		return slog.New(slog.NewJSONHandler(term.EscapeJSON(to), opts)), nil
 	}
 	return nil, &usageError{"longshore", fmt.Errorf("--log-format cannot be %q: use text or json", a.logFormat)}
 }

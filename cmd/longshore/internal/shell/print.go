@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"unicode"
-	"unicode/utf16"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
@@ -55,16 +53,8 @@ func escape[T string | []byte](text T) string { return term.Escape(string(text),
 
 func jsonLine(out *bytes.Buffer, m core.Message) error {
 	line, err := json.Marshal(letterfile.NewMessage(m))
-	// json.Marshal leaves C1 control characters and text direction overrides unescaped.
-	// Terminals act on them, so escape them here.
-	for _, r := range string(line) {
-		if unicode.IsPrint(r) {
-			out.WriteRune(r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(out, `\u%04x`, unit)
-		}
+	if err == nil {
+		_, err = term.EscapeJSON(out).Write(line)
 	}
 	return err
 }
