@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ import (
 const (
 	// connectTimeout applies to each host, so that a frozen one leaves time for the next.
 	connectTimeout = 3 * time.Second
+	// connectGrace lets connect_timeout expire first, because its error names the host.
+	connectGrace = time.Second
 	// callTimeout ends a call on a dead connection, for which the kernel would wait 15 minutes.
 	callTimeout = 20 * time.Second
 	// lockTimeout frees a connection whose query is blocked by another open transaction.
@@ -39,7 +42,9 @@ type database struct {
 	pool   *pgxpool.Pool
 	open   context.Context //nolint:containedctx // canceled by close
 	cancel context.CancelFunc
-	server int64 // start time of the server that answered the first ping; see pgclient.ServerStartSQL
+	// acquireTimeout limits the wait for a connection. It leaves each host its connect_timeout.
+	acquireTimeout time.Duration
+	server         int64 // start time of the server that answered the first ping; see pgclient.ServerStartSQL
 }
 
 func openDatabase(s *settings.Settings) (*database, error) {
@@ -51,12 +56,22 @@ func openDatabase(s *settings.Settings) (*database, error) {
 	db.open, db.cancel = context.WithCancel(context.Background())
 	config.MaxConns, config.MinConns, config.MinIdleConns = int32(s.MaxConnections), 0, 0 //nolint:gosec // at most 100
 	db.configure(config.ConnConfig)
+	db.acquireTimeout = max(callTimeout, totalConnectTimeout(&config.ConnConfig.Config)+connectGrace)
 	db.pool, err = pgxpool.NewWithConfig(db.open, config)
 	if err != nil {
 		db.cancel()
 		return nil, err
 	}
 	return db, nil
+}
+
+// totalConnectTimeout returns how long a connection attempt takes if no host answers.
+func totalConnectTimeout(c *pgconn.Config) time.Duration {
+	hosts := map[pgconn.FallbackConfig]bool{{Host: c.Host, Port: c.Port}: true}
+	for _, f := range c.Fallbacks { // a host appears twice if TLS is optional
+		hosts[pgconn.FallbackConfig{Host: f.Host, Port: f.Port}] = true
+	}
+	return time.Duration(len(hosts)) * c.ConnectTimeout
 }
 
 func (db *database) configure(c *pgx.ConnConfig) {
@@ -101,6 +116,15 @@ func (db *database) connect(ctx context.Context) (*pgx.Conn, error) {
 	return pgx.ConnectConfig(ctx, config.ConnConfig)
 }
 
+// explainCutShort adds the fix to the error of a dial that the host's timeout ended before connect_timeout could.
+func (db *database) explainCutShort(ctx context.Context, err error) error {
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) || db.pool.Stat().ConstructingConns() == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: the host stopped waiting before connect_timeout had passed for each server; check the servers, "+
+		"and lower connect_timeout or raise WithConnectLimit, which applies only at startup", err)
+}
+
 // close makes running calls return, and waits for them.
 func (db *database) close() {
 	// Close idle connections cleanly first, so that the server logs no error.
@@ -115,13 +139,15 @@ func (db *database) close() {
 // use calls f with a connection, and converts its error for the driver. If ctx ends or the call times
 // out, use resets the connection before it returns, so that no more of the query can reach the server.
 func (db *database) use(ctx context.Context, f func(context.Context, *pgx.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	conn, err := db.pool.Acquire(ctx)
+	acquiring, cancel := context.WithTimeout(ctx, db.acquireTimeout)
+	conn, err := db.pool.Acquire(acquiring)
+	cancel()
 	if err != nil {
 		return db.convert(err)
 	}
 	defer conn.Release()
+	ctx, cancel = context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	raw := conn.Conn().PgConn()
 	socket := socketOf(raw)
 	delete(raw.CustomData(), cancelledWaitKey)

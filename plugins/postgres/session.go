@@ -40,6 +40,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], states *rea
 		err = db.ping(ctx)
 	}
 	if err != nil {
+		err = db.explainCutShort(ctx, err)
 		db.close()
 		return nil, err
 	}

@@ -9,7 +9,8 @@ import "github.com/longshore-go/longshore/core"
 // Settings configures a PostgreSQL endpoint. Only URL is required.
 type Settings struct {
 	// URL is the connection string, as a postgres:// URL or in libpq's key=value form. It may list
-	// several hosts, of which the transport uses the primary.
+	// several hosts, of which the transport uses the primary. Its connect_timeout, 3 seconds by default, applies to
+	// each host. All hosts together have 30 seconds, which host.WithConnectLimit changes for the first connection.
 	URL core.Secret `json:"url" required:"true" doc:"The connection string, such as postgres://app@db/shop. With several hosts, the primary is used."`
 	// Schema is the schema of the queue, longshore_queue by default. Endpoints with different schemas
 	// share no topics.
