@@ -179,3 +179,15 @@ func TestMissingPluginErrorSuggestsPluginList(t *testing.T) {
 		t.Errorf("got status %d and %q", status, errs)
 	}
 }
+
+func TestJSONLogEscapesWhatATerminalWouldActOn(t *testing.T) {
+	var out strings.Builder
+	log, err := (&App{logLevel: "info", logFormat: "json"}).logger(&out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Info("a\u009b\u202e")
+	if !strings.Contains(out.String(), `"a\u009b\u202e"`) {
+		t.Errorf("got %q, want the message escaped", out.String())
+	}
+}
