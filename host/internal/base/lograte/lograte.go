@@ -39,14 +39,20 @@ func (l *Limiter) Warn(text string, attrs ...any) { l.Log(slog.LevelWarn, text, 
 
 // Log logs a line now or counts it for the end of the interval.
 func (l *Limiter) Log(level slog.Level, text string, attrs ...any) {
-	summarize := func(lines int) { Log(l.log, level, l.code, text, append(attrs, "since", uint64(lines))...) }
-	switch l.limit.Hold(level, summarize) {
-	case 0:
+	if l.allow(level, text, attrs...) {
 		Log(l.log, level, l.code, text, attrs...)
-	case 1:
+	}
+}
+
+// allow reports whether a line may be logged now. If not, it counts the line for the end of the interval.
+func (l *Limiter) allow(level slog.Level, text string, attrs ...any) bool {
+	summarize := func(lines int) { Log(l.log, level, l.code, text, append(attrs, "since", uint64(lines))...) }
+	suppressed := l.limit.Hold(level, summarize)
+	if suppressed == 1 {
 		due, _ := l.limit.Due()
 		l.clock.Set(&l.alarm, due)
 	}
+	return suppressed == 0
 }
 
 // Flush logs the count of suppressed lines, if any.

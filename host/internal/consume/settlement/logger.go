@@ -24,6 +24,7 @@ type logger struct {
 	unsupported *lograte.Limiter
 	unconfirmed *lograte.Limiter
 	schemas     *lograte.Limiter
+	failures    *lograte.Errors // limits the lines about failed messages that are kept
 }
 
 func newLogger(o *copies.Sender, c *clock.Clock) logger {
@@ -32,6 +33,7 @@ func newLogger(o *copies.Sender, c *clock.Clock) logger {
 		unsupported: lograte.NewLimiter(o.Log, c, fate.LogUnsettled, 1),
 		unconfirmed: lograte.NewLimiter(o.Log, c, fate.LogCopy, 1),
 		schemas:     lograte.NewLimiter(o.Log, c, fate.LogCopy, 1),
+		failures:    lograte.NewErrors(o.Log, c),
 	}
 	for kind := range l.noAcks {
 		l.noAcks[kind] = lograte.NewOnce(o.Log, c, fate.LogUnsettled,
@@ -47,6 +49,7 @@ func (l *logger) flush() {
 	l.unsupported.Flush()
 	l.unconfirmed.Flush()
 	l.schemas.Flush()
+	l.failures.Flush()
 }
 
 // droppedSchema logs that a copy or forward of d has no room for its core.SchemaHeader.
@@ -94,11 +97,14 @@ func (l *logger) line(level slog.Level, code fate.LogCode, d *Delivery, c *decis
 	if !l.sender.Log.Enabled(context.Background(), level) {
 		return
 	}
+	text, attrs := describe(code, c, r)
+	if isLimited(code, c) && !l.failures.Allow(level, code, text, causeText(&r.result)) {
+		level = slog.LevelDebug
+	}
 	var name []any
 	if n := d.Message.Name; n != "" && n != l.sender.Subscription { // the names can differ under a wildcard subscription
 		name = []any{"name", strings.Clone(errtext.Truncate(n, errtext.Short))}
 	}
-	text, attrs := describe(code, c, r)
 	ids := []any{"generation", r.generation, "delivery", r.id}
 	if d.MessageID != "" {
 		ids = append(ids, "message_id", d.MessageID)
@@ -111,6 +117,24 @@ func (l *logger) line(level slog.Level, code fate.LogCode, d *Delivery, c *decis
 	}
 	lograte.Log(l.sender.Log, level, code, text,
 		slices.Concat(name, ids, []any{"attempt", d.Number}, attrs)...)
+}
+
+// isLimited reports whether a line is rate-limited. The lines of a message that may be discarded never are,
+// because they are the only trace of it.
+func isLimited(code fate.LogCode, c *decision) bool {
+	switch code {
+	case fate.LogError, fate.LogPanic, fate.LogDecode, fate.LogReply, fate.LogCapDead:
+		return c.keepsMessage()
+	}
+	return false
+}
+
+// causeText returns why a handler call failed, or "".
+func causeText(h *HandlerResult) string {
+	if h.Err == nil {
+		return h.Thrown
+	}
+	return h.Err.Error()
 }
 
 // describe returns the message and the attributes of a log code.

@@ -97,6 +97,20 @@ func (d *decision) route() *fate.Route {
 	return &d.Retry
 }
 
+// keepsMessage reports whether the plan retries the message or makes a dead letter, unless a step fails.
+func (d *decision) keepsMessage() bool {
+	for _, step := range d.plan.Steps[:d.plan.N] {
+		switch step.Do {
+		case fate.ActRequeue, fate.ActRedeliver, fate.ActStore, fate.ActPublish, fate.ActPublishLater:
+			return true
+		}
+		if step.End {
+			break
+		}
+	}
+	return false
+}
+
 func (d *decision) schedules() bool {
 	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s fate.Step) bool { return s.Do == fate.ActPublishLater })
 }

@@ -226,7 +226,14 @@ func (p *process) awaitTime(ctx context.Context, until func() time.Duration) boo
 // circuit breaker, it adds info records too.
 type historyLog struct{ p *process }
 
-func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
+func (l *historyLog) Enabled(context.Context, slog.Level) bool { return true }
+
+// wants reports whether a record belongs in the history. The host logs failures at the debug level once they
+// exceed its rate limit.
+func (l *historyLog) wants(level slog.Level, code, id string) bool {
+	if code == "L-ERR" || code == "L-CAP-DL" {
+		return id != "" // a line without an ID only counts the others
+	}
 	return level >= slog.LevelWarn || (*showHistory || l.p.w.Breaker) && level >= slog.LevelInfo
 }
 
@@ -257,6 +264,9 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 		}
 		return true
 	})
+	if !l.wants(r.Level, code, id) {
+		return nil
+	}
 	p, w := l.p, l.p.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
