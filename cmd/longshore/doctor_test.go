@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/app/doctor"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 func TestStrictDoctorFailsOnlyOnRisks(t *testing.T) {
@@ -124,4 +125,17 @@ subscriptions:
 	if _, failure, _ := strings.Cut(out, "fail  endpoint f"); !strings.Contains(failure, "text.ss") {
 		t.Errorf("the failure does not name the file:\n%s", out)
 	}
+}
+
+func TestDoctorNotesThatNATSAnswersOnlyAReplyToHeader(t *testing.T) {
+	programtest.Path(t, "github.com/longshore-go/longshore/plugins/nats/longshore-transport-nats")
+	t.Chdir(t.TempDir())
+	file := service(t, `
+journal: {path: j.db}
+endpoints:
+  n: {transport: nats, settings: {url: "nats://127.0.0.1:1"}}
+subscriptions:
+  - {from: n, name: ask, exec: cat, reply: true}
+`)
+	expect(t, 0, "subscription ask of endpoint n: only a reply-to header is answered", "doctor", "--strict", "--offline", file)
 }

@@ -53,14 +53,19 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 	}))
 	broken := r.checkConfiguration(ctx, h, problems, s.Format)
 	checked := hostlink.Of(h).Checked()
-	if s.Offline {
-		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
-		return
-	}
 	tables := sync.OnceValue(func() []core.Table {
 		all, _ := h.Explain(ctx) // ignore the error, which the configuration check has already reported
 		return all
 	})
+	for _, e := range endpoints {
+		if checked.View[e.name].Description.GetName() == "nats" {
+			r.noteNATSReplies(e.name, tables())
+		}
+	}
+	if s.Offline {
+		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
+		return
+	}
 	names := configuredNames{endpoints, tables, checked.Brokers}
 	if s.Journal.Postgres != "" {
 		r.checkPostgres(ctx, s.Journal, s.Timeout, names, checked.View)
@@ -115,6 +120,17 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 		r.Add("risk", "found no setting that loses messages or multiplies retries", nil)
 	}
 	return broken
+}
+
+// noteNATSReplies notes the subscriptions of a NATS endpoint that reply. A NATS client's request has its
+// address in the reply subject, which JetStream uses for its own ack and does not store.
+func (r *Report) noteNATSReplies(endpoint string, tables []core.Table) {
+	for _, t := range tables {
+		if t.Endpoint == endpoint && t.Reply != "" {
+			r.Warn("configuration", fmt.Sprintf("subscription %s of endpoint %s: only a reply-to header is answered, "+
+				"because JetStream does not keep a request's reply subject; set that header to a subject that a stream stores", t.Subscription, endpoint))
+		}
+	}
 }
 
 // checkJournal checks that a SQLite journal can be opened or created. It neither
