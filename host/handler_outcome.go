@@ -236,6 +236,7 @@ func (om *outcomeMapper) publishFailed(d *settlement.Delivery, err error) settle
 		if failed.Purpose == purposeReply {
 			result.Outcome.Cause = core.CauseReplyFailed
 		}
+		result.Spent = failed.Rejected
 	}
 	return om.applyBackoff(d, result)
 }

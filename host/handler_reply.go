@@ -8,11 +8,17 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/loglimit"
+	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // The headers of requests and replies.
@@ -27,15 +33,18 @@ const (
 //
 // The reply goes to the destination in the request's reply-to header, on the
 // subscription's endpoint or the one set by [ReplyOn]. Without that header it goes
-// to [ReplyTo]. With neither, the reply is discarded and the request is acked.
+// to [ReplyTo]. With neither, the reply is discarded with a warning, and the request is acked.
 //
 // The reply is encoded with the default codec for Out unless [DefaultContentType]
 // is set. It carries the request's correlation-id, traceparent and tracestate
 // headers. Return a [core.Message] to add headers.
 //
-// If the reply cannot be encoded, routed or confirmed, the request
-// is retried (L-REPLY) and f runs again. A transport may drop a reply whose requester
-// has gone, as RabbitMQ's does if a temporary reply queue is missing.
+// If the broker says that the reply-to address does not exist, the requester has left.
+// The reply is then dropped and the request is acked. If the reply is forbidden or
+// invalid, the request is dead-lettered at once; under [Inbox], a reply that the broker
+// refuses is parked instead. After any other failure, and after every failure of a reply
+// to a [ReplyTo] destination, the request is retried and f runs again. All of these are
+// logged as L-REPLY.
 //
 // In other respects HandleReply behaves like [Handle].
 func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Message[In]) (Out, error), rules ...Rule) {
@@ -50,7 +59,7 @@ func HandleReply[In, Out any](s *Subscription, f func(ctx context.Context, m *Me
 	checkPayloadType[Out](reg, s)
 	reg.decoded = !isRaw[In]()
 	r := &runner[In]{outcomeMapper: reg.outcomeMapper(s), formatChecks: []func(format) bool{supportsFormat[Out]}}
-	r.replies = &replier{encoder: encodeReply[Out], typeName: reflect.TypeFor[Out]().String()}
+	r.replies = &replier{encoder: encodeReply[Out], typeName: reflect.TypeFor[Out]().String(), unaddressed: loglimit.Limiter{Interval: time.Minute}}
 	r.handler = func(ctx context.Context, m *Message[In]) error {
 		m.e.reply, m.e.hasReply = nil, false // middleware may call the handler again
 		out, err := f(ctx, m)
@@ -90,6 +99,8 @@ type replier struct {
 	encoder  func(cs *codecs, topic string, v any, contentType string) (core.Message, error)
 	typeName string // the reply's Go type, for errors
 	routes   *routeResolver
+	// unaddressed limits the warnings about requests that have no reply address.
+	unaddressed loglimit.Limiter
 }
 
 func encodeReply[T any](cs *codecs, topic string, v any, contentType string) (core.Message, error) {
@@ -131,13 +142,12 @@ func (r *replier) destination(om *outcomeMapper, e *envelope) (to core.Destinati
 func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish, ok bool, err error) {
 	to, named := r.destination(om, e)
 	if to.IsZero() {
-		om.log().Debug("reply discarded: the message has no reply-to header and ReplyTo is not set",
-			"endpoint", om.subscription.endpoint.name, "subscription", om.subscription.name, "attempt", e.delivery.Number)
+		r.logUnaddressed(om)
 		return p, false, nil
 	}
-	fail := func(code core.FaultCode, err error) (settlement.Publish, bool, error) {
-		return p, false, &settlement.PublishError{
-			To: to, Purpose: purposeReply, Type: r.typeName, Fault: &core.Fault{Code: code, Message: err.Error()},
+	failure := func(err error) *settlement.PublishError {
+		return &settlement.PublishError{
+			To: to, Purpose: purposeReply, Type: r.typeName, Fault: &core.Fault{Code: core.FaultInvalid, Message: err.Error()},
 		}
 	}
 	m, err := r.encode(om, to.Name, e.reply)
@@ -145,13 +155,15 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 		return p, false, err
 	}
 	if err != nil {
-		return fail(core.FaultInvalid, err)
+		return p, false, failure(err)
 	}
 	caps := &om.served.declared.Reply.Caps
 	if named {
 		route, err := r.routes.resolve(to)
 		if err != nil {
-			return fail(core.FaultNotFound, err)
+			invalid := failure(err)
+			invalid.Rejected = true
+			return p, false, invalid
 		}
 		caps = new(route.Caps)
 	}
@@ -165,6 +177,22 @@ func (r *replier) publish(om *outcomeMapper, e *envelope) (p settlement.Publish,
 	return settlement.Publish{
 		To: to, Caps: caps, Message: m, Purpose: purposeReply, Type: r.typeName, WithCarry: to.Endpoint == om.subscription.endpoint.name,
 	}, true, nil
+}
+
+func (r *replier) logUnaddressed(om *outcomeMapper) {
+	if n := r.unaddressed.Allow(); n > 0 {
+		lograte.Log(om.log(), slog.LevelWarn, fate.LogReply, "reply discarded: only a request with a reply-to header is answered",
+			"endpoint", om.subscription.endpoint.name, "subscription", om.subscription.name, "since", uint64(n),
+			"fix", "make the requester set that header")
+	}
+}
+
+// isReplyTo implements publish.Options.IsReplyTo. Deciding by name also works for stored replies, which
+// do not record where their address came from.
+func (a *attachedEndpoint) isReplyTo(name string) bool {
+	return slices.ContainsFunc(a.usage.request.GetDestinations(), func(t *transportpb.Target) bool {
+		return t.GetPurpose() == transportpb.Purpose_PURPOSE_REPLY && t.GetName() == name
+	})
 }
 
 // encode encodes a reply, and turns a codec panic into an error.

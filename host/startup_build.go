@@ -62,9 +62,10 @@ func (a *attachedEndpoint) build() {
 			Never: !a.restarts(), First: o.backoffFirst, Max: o.backoffMax,
 			Crashes: o.maxCrashes, Within: o.crashesWithin, Optional: a.config.plugin.Optional,
 		},
+		Stdio: a.config.plugin.Stdio != nil,
 		Publish: publish.Options{
 			Log: a.log, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes, Answered: a.publishObserver(), Delayer: r.durable.Delayer(name),
-			Recovered: r.durable.EndpointRecovered,
+			Recovered: r.durable.EndpointRecovered, IsReplyTo: a.isReplyTo,
 		},
 		Attaching:    func() { r.durable.Copies().Restarted(name) },
 		StateChanged: a.onStateChanged,

@@ -103,7 +103,7 @@ func (sub *subscription) end(fault *core.Fault) {
 		sub.abandonTimer.Stop()
 	}
 	sub.mu.Unlock()
-	if fault != nil {
+	if fault != nil && fault.Code != core.FaultClosed { // the host reports a closed endpoint itself
 		sub.log.Warn("subscription ended", "error", fault)
 	}
 	sub.sendOrFail(&frame.SubscribeResponse{Ended: endedMessage(fault)})

@@ -8,6 +8,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
+// replyFailure describes a failed reply. A request can have a reply-to address even if ReplyTo is set.
+const replyFailure = "WARN(L-REPLY), then treated as a retry; acked if the reply-to address is missing, never retried if it is forbidden or invalid"
+
 // output is a message that a handler produces: a forward, a reply, or a publish that is
 // queued until the handler returns. It must be confirmed before the ack.
 type output struct {
@@ -26,7 +29,7 @@ func (e *explainer) outputs() []output {
 		out = append(out, output{"FORWARD(" + routeName(to, "") + ")", to, "treated as a handler error, unless it waits for an outage"})
 	}
 	if to := &e.declared.Reply; to.State == RouteOpen {
-		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, "WARN(L-REPLY), then treated as a retry"})
+		out = append(out, output{"REPLY(" + routeName(to, "reply-to") + ")", to, replyFailure})
 	}
 	for i := range e.declared.Publishes {
 		to := &e.declared.Publishes[i]

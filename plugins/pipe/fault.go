@@ -15,10 +15,10 @@ func brokenPipeFault() *core.Fault {
 	}
 }
 
-// writeFault returns the fault for any other write error.
+// writeFault returns the fault for any other write error. The writer does not try again, so the output is closed.
 func writeFault(err error) *core.Fault {
 	return &core.Fault{
-		Code:        core.FaultUnavailable,
+		Code:        core.FaultClosed,
 		Message:     err.Error(),
 		Diagnostics: []core.Diagnostic{{Fix: "make the output writable and restart"}},
 	}

@@ -323,6 +323,9 @@ func TestNextStageEnds(t *testing.T) {
 	if log := s.log.String(); !strings.Contains(log, "the next stage has closed its end") {
 		t.Errorf("log: %s", log)
 	}
+	if lines := s.log.Lines("level=", "the next stage has closed its end"); len(lines) != 1 {
+		t.Errorf("got the cause in %d log lines, want 1: %s", len(lines), s.log)
+	}
 }
 
 // A crashed pipe plugin is not restarted. The service ends with an error that says how far it had read.
@@ -362,4 +365,50 @@ subscriptions:
 	if want := "3 deliveries received, 3 unsettled, the last one at 3"; !strings.Contains(log, want) {
 		t.Errorf("the log lacks %q:\n%s", want, log)
 	}
+}
+
+// The messages that a closed output has refused stay at their source, so the next run prints them.
+func TestClosedOutputStopsAServiceThatReadsAnotherSource(t *testing.T) {
+	t.Parallel()
+	programtest.Path(t, "github.com/longshore-go/longshore/plugins/file/longshore-transport-file")
+	dir := t.TempDir()
+	endpoints := fmt.Sprintf(`
+journal: {path: %q}
+endpoints:
+  file: {transport: file, settings: {path: %q}}
+  pipe: {transport: pipe, stdio: true, settings: {loopback: true, plain_input: true, plain_output: true}}
+subscriptions:
+`, dir+"/journal.db", dir+"/lines.ss")
+	fill := newStage(t, endpoints+"  - {from: pipe, name: lines, forward: {to: file, name: lines}}")
+	fill.Stdin = strings.NewReader("one\ntwo\n")
+	fill.begin()
+	fill.expectExit(0)
+
+	printer := endpoints + "  - {from: file, name: lines, options: {group: g}, forward: {to: pipe, name: out}}"
+	outR, outW := pipes(t)
+	if err := outR.Close(); err != nil {
+		t.Fatal(err)
+	}
+	first := newStage(t, printer)
+	first.Stdout = outW
+	first.begin(outW)
+	first.expectExit(4)
+	if lines := first.log.Lines("level=WARN"); len(lines) != 1 {
+		t.Errorf("got the warnings %q, want one", lines)
+	}
+
+	outR, outW = pipes(t)
+	second := newStage(t, printer)
+	second.Stdout = outW
+	second.begin(outW)
+	output := bufio.NewReader(outR)
+	for _, want := range []string{"one\n", "two\n"} {
+		if got, err := output.ReadString('\n'); got != want {
+			t.Fatalf("got %q and %v, want %q", got, err, want)
+		}
+	}
+	if err := second.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	second.expectExit(0)
 }

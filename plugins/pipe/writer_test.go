@@ -123,7 +123,7 @@ func TestFullDiskThatStaysFull(t *testing.T) {
 		if took, want := time.Since(start), 30550*time.Millisecond; took != want {
 			t.Errorf("gave up after %v, want %v", took, want)
 		}
-		if f.Code != core.FaultUnavailable || f.Transient || !strings.Contains(f.Error(), "no space left") {
+		if f.Code != core.FaultClosed || f.Transient || !strings.Contains(f.Error(), "no space left") {
 			t.Errorf("fault %+v", f)
 		}
 		if diff := cmp.Diff([]string{"one confirmed", "two unknown", "three refused"}, p.got(3)); diff != "" {
@@ -143,7 +143,7 @@ func TestPermanentWriteErrorIsNotRetried(t *testing.T) {
 		p := newPrinter(&disk{err: syscall.EIO})
 		start := time.Now()
 		p.put(t, "one")
-		if f := <-p.broke; f.Code != core.FaultUnavailable || !strings.Contains(f.Message, syscall.EIO.Error()) {
+		if f := <-p.broke; f.Code != core.FaultClosed || !strings.Contains(f.Message, syscall.EIO.Error()) {
 			t.Errorf("fault %+v", f)
 		}
 		if took := time.Since(start); took != 0 {

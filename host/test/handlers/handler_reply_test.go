@@ -5,12 +5,16 @@ package handlers_test
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -73,16 +77,112 @@ func TestRepliesCarry(t *testing.T) {
 	}
 }
 
-func TestRepliesWithoutDestination(t *testing.T) {
+func TestRequestsWithoutAReplyAddressAreAckedWithOneWarning(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
 	host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice)
 	s.Serve(t)
-	in.Take(ask(`{"n":1}`), nil)
-	waittest.Until(t, "it is acked", func() bool { return len(in.Verdicts("ask")) == 1 })
-	if got := s.Log.Lines("level=DEBUG", "reply discarded"); len(got) != 1 {
+	for range 3 {
+		in.Take(ask(`{"n":1}`), nil)
+	}
+	waittest.Until(t, "all are acked", func() bool { return len(in.Verdicts("ask")) == 3 })
+	if got := s.Log.Lines("level=WARN", "code=L-REPLY", "only a request with a reply-to header is answered"); len(got) != 1 {
 		t.Errorf("got %d log lines, want one: %v", len(got), got)
 	}
+}
+
+// refuseReplies returns a Published hook that refuses the replies to "mine".
+func refuseReplies(code core.FaultCode) func(pluginapi.Outgoing) *pluginapi.Receipt {
+	return func(m pluginapi.Outgoing) *pluginapi.Receipt {
+		if m.Message.Name != "mine" {
+			return nil
+		}
+		return new(pluginapi.Refused(&core.Fault{Code: code, Message: "refused", Transient: code == core.FaultDenied}))
+	}
+}
+
+func TestARefusedReplyIsRetriedOnlyIfTheServiceChoseItsAddress(t *testing.T) {
+	const requests = 12
+	breaker := host.CircuitBreaker(host.Circuit{Share: 0.5, Of: 4, Pause: time.Minute})
+	invalidName := func(to pluginapi.Target) *pluginapi.TargetReport {
+		if to.Name != "mine" {
+			return nil
+		}
+		return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "bad name", Fix: "change it"}}}
+	}
+	for name, c := range map[string]struct {
+		code       core.FaultCode
+		targets    func(pluginapi.Target) *pluginapi.TargetReport
+		rule       host.Rule
+		runs, dead int // for each request
+	}{
+		"missing":           {code: core.FaultNotFound, rule: breaker, runs: 1},
+		"forbidden":         {code: core.FaultDenied, rule: breaker, runs: 1, dead: 1},
+		"invalid":           {code: core.FaultInvalid, rule: breaker, runs: 1, dead: 1},
+		"invalid name":      {targets: invalidName, rule: breaker, runs: 1, dead: 1},
+		"missing ReplyTo":   {code: core.FaultNotFound, rule: host.ReplyTo(rig.Dest("in", "mine")), runs: 2, dead: 1},
+		"forbidden ReplyTo": {code: core.FaultDenied, rule: host.ReplyTo(rig.Dest("in", "mine")), runs: 2, dead: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				in, s := rig.NewQueues(), rig.NewService()
+				in.Published, in.Targets = refuseReplies(c.code), c.targets
+				var runs atomic.Int64
+				host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), func(context.Context, *rig.RawMessage) ([]byte, error) {
+					runs.Add(1)
+					return nil, nil
+				}, c.rule, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")))
+				s.Serve(t)
+				for range requests {
+					if c.runs == 1 {
+						in.Take(ask("x", "reply-to", "mine"), nil)
+					} else {
+						in.Take(ask("x"), nil)
+					}
+				}
+				time.Sleep(time.Second)
+				synctest.Wait()
+				got := []int{int(runs.Load()), len(in.Took("dead")), len(in.Verdicts("ask")), len(s.Log.Lines("L-REPLY", "reply=mine"))}
+				want := []int{c.runs * requests, c.dead * requests, c.runs * requests, c.runs * requests}
+				if diff := cmp.Diff(want, got); diff != "" {
+					t.Errorf("runs, dead letters, verdicts and log lines (-want +got):\n%s", diff)
+				}
+				if lines := s.Log.Lines("circuit breaker has opened"); len(lines) > 0 {
+					t.Errorf("got %q, want a closed breaker", lines)
+				}
+			})
+		})
+	}
+}
+
+func TestTheOutboxDropsAMissingReplyAndParksAForbiddenOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, db := rig.NewQueues(), memjournal.New()
+		var code atomic.Uint32
+		in.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt { return refuseReplies(core.FaultCode(code.Load()))(m) }
+		s := rig.NewService(host.WithJournal(db.Open("a", nil)))
+		host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice,
+			host.Inbox(), host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.ReplyTo(rig.Dest("in", "answers")))
+		s.Serve(t)
+		expect := func(when string, wantParked, wantDropped int) {
+			t.Helper()
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			waiting, parked := rig.Outbox{T: t, DB: db}.State()
+			dropped := s.Log.Lines("L-REPLY", "reply dropped")
+			if waiting != 0 || len(parked) != wantParked || len(dropped) != wantDropped {
+				t.Fatalf("%s: got %d waiting, %d parked and %d dropped, want 0, %d and %d", when, waiting, len(parked), len(dropped), wantParked, wantDropped)
+			}
+		}
+		code.Store(uint32(core.FaultNotFound))
+		in.Take(ask(`{"n":1}`, "reply-to", "mine", core.IDHeader, "1"), nil)
+		expect("missing", 0, 1)
+		code.Store(uint32(core.FaultDenied))
+		in.Take(ask(`{"n":2}`, "reply-to", "mine", core.IDHeader, "2"), nil)
+		expect("forbidden", 1, 1)
+		code.Store(uint32(core.FaultNotFound))
+		expect("parked, then missing", 0, 2)
+	})
 }
 
 // If a reply cannot be encoded or published, the request is retried.
@@ -104,18 +204,6 @@ func TestRepliesThatFail(t *testing.T) {
 		"encoding panics": {
 			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return explosive{}, nil },
 			wantLog: "boom",
-		},
-		"invalid destination": {
-			prepare: func(q *rig.Queues) {
-				q.Targets = func(t pluginapi.Target) *pluginapi.TargetReport {
-					if t.Name != "mine" || t.Purpose != pluginapi.PurposeReply {
-						return nil
-					}
-					return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "no such queue", Fix: "make it"}}}
-				}
-			},
-			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return 1, nil },
-			wantLog: "no such queue",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

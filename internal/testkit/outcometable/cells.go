@@ -329,7 +329,7 @@ func parseOutcome(cell string) ([]rowOutcome, error) {
 		rule = strings.TrimPrefix(rule, "OnPanic ")
 	case strings.HasPrefix(cell, "returns a plain error"):
 		o.outcome.Cause, rule = core.CauseError, "retry"
-	case cell == "reply publish fails", cell == "reply to a peer that left":
+	case cell == "reply publish fails":
 		o.outcome.Cause, rule = core.CauseReplyFailed, "retry"
 	default:
 		rule = cell

@@ -64,6 +64,8 @@ type Options struct {
 	StateChanged func(Status)
 	// Failed is called when the endpoint or one of its subscriptions has failed permanently.
 	Failed func(Failure)
+	// Stdio means that the plugin has the host's standard input and output.
+	Stdio bool
 }
 
 // Supervisor runs one endpoint. It is safe for concurrent use once it has started.
@@ -118,9 +120,15 @@ func New(o Options) *Supervisor {
 	s.history.State, s.history.Since, s.history.DownSince = Starting, o.Since, o.Since
 	s.history.last = o.First
 	o.Publish.Endpoint, o.Publish.Broken = o.Name, s.StreamBroken
+	if s.endsWithOutput() {
+		o.Publish.OutputClosed = s.failPermanently
+	}
 	s.window = publish.New(o.Publish)
 	return s
 }
+
+// endsWithOutput reports whether the host must stop when its standard output is closed.
+func (s *Supervisor) endsWithOutput() bool { return s.o.Stdio && !s.o.Restart.Optional }
 
 // Window returns the endpoint's publish window.
 func (s *Supervisor) Window() *publish.Window { return s.window }
@@ -295,6 +303,8 @@ func (s *Supervisor) onLink(g process.Generation, up bool, reason string) {
 	case up:
 		s.o.Log.Info("connection is up", "generation", g.Generation())
 		s.o.Host.Changed()
+	case s.endsWithOutput(): // the host logs the cause when it stops
+		s.o.Log.Debug("no connection", "generation", g.Generation(), "reason", reason)
 	default:
 		s.o.Log.Warn("no connection", "generation", g.Generation(), "reason", reason)
 	}

@@ -172,6 +172,7 @@ type PublishError struct {
 	MaybeSent bool        // the receipt was inconclusive
 	Fault     *core.Fault // may be nil
 	Down      bool        // the endpoint was down
+	Rejected  bool        // the publish is a reply that no retry can deliver; see publish.Window.RejectsReply
 }
 
 // Error names the destination and the reason.

@@ -358,7 +358,7 @@ func (d *sends) complete() {
 func (d *sends) fail(unsent []int, outage bool) {
 	s, r := d.s, &d.s.run
 	f := d.examine(unsent, outage)
-	if !f.outage && !f.overQuota && !f.takenBack {
+	if !f.outage && !f.overQuota && !f.takenBack && !f.closed {
 		s.noteLastAttempt(true)
 	}
 	d.decide(f)
@@ -367,7 +367,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 		d.transfer(unsent)
 	case fate.WaitAtSource:
 		r.result = d.failedResult(unsent[0])
-		d.leaveToSource(f.cutShort || s.e.Phase() >= Draining, f.handover)
+		d.leaveToSource(f.cutShort || f.closed || s.e.Phase() >= Draining, f.handover)
 	default:
 		r.result = d.failedResult(unsent[0])
 		s.decision.fate, _ = s.fateOfResult(&r.result, false)
@@ -383,6 +383,7 @@ type sendsFailure struct {
 	overQuota bool // full quotas have refused all of them instead
 	takenBack bool // the broker has taken the message back, and the message is not to blame
 	cutShort  bool // shutdown left no time to wait, and the broker will redeliver the message
+	closed    bool // the host stops because its standard output is closed, which is no fault of the message
 	handover  bool // the message is being handed over to another replica
 	follows   bool // see sends.followsStored
 }
@@ -397,6 +398,7 @@ func (d *sends) examine(unsent []int, outage bool) sendsFailure {
 	s.e.Lock.Lock()
 	f.state, f.handover, f.follows = d.state, s.item.Leaving(), d.followsStored()
 	s.e.Lock.Unlock()
+	f.closed = first.window != nil && first.window.OutputClosed(first.receipt)
 	f.cutShort = s.item.Void() == fate.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
 	return f
 }
@@ -408,6 +410,12 @@ func (d *sends) decide(f sendsFailure) {
 	stores := f.follows && f.state == sendsTransferring
 	mustLeave := s.leaving() && !stores || f.state == sendsReassigned
 	switch {
+	case f.closed:
+		s.decision.outage = noPublishOutage
+		s.decision.fate = d.fateOf(fate.Failure{Blame: fate.BlameDependency, Leaving: true})
+		if !s.decision.fate.Action.Waits() { // nothing can keep the message, so shutdown counts it as lost
+			s.decision.fate.Action = fate.WaitAtSource
+		}
 	case f.cutShort && !stores, f.takenBack, couldWait && mustLeave: // the message leaves this replica, at no cost in attempts
 		if f.state != sendsTransferring {
 			s.decision.outage = noPublishOutage
@@ -501,6 +509,7 @@ func (d *sends) failedResult(i int) HandlerResult {
 	failure := &PublishError{
 		To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: one.receipt.Status != frame.ReceiptRefused || one.Resent(),
 		Fault: one.receipt.Fault, Down: one.window != nil && one.window.Down(one.receipt),
+		Rejected: one.window != nil && one.window.RejectsReply(&one.Out, one.receipt),
 	}
 	s.run.purpose = settling
 	switch {

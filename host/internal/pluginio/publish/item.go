@@ -35,6 +35,7 @@ type Item struct {
 	stage      stage
 	checked    bool
 	abandoned  bool          // Cancel was called after the publish was sent
+	dropped    bool          // the publish is a reply whose requester has left
 	resent     bool          // an earlier try may have been sent
 	connected  bool          // the plugin has had a connection during the latest try
 	advanced   time.Duration // the value of Window.answeredAt when an earlier publish last got a receipt

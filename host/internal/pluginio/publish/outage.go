@@ -70,6 +70,7 @@ type outage struct {
 	doubtful     queue // refused publishes that wait briefly for a report of a lost connection
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
+	outputClosed bool        // Options.OutputClosed has been called
 	lossWeight   uint8       // added to Tries.Suspicion of each publish that the current connection loses
 	lag          *time.Timer // the timer for linkLag; nil unless it is running
 	began, ended time.Time   // when the last outage began and ended
@@ -131,7 +132,24 @@ func (w *Window) Outage() (now bool, ended time.Time) {
 	return w.interrupted(), w.outage.ended
 }
 
+// OutputClosed reports whether r is a failure because the host's standard output is closed.
+func (w *Window) OutputClosed(r frame.Receipt) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.outage.outputClosed && saysClosed(r)
+}
+
+func saysClosed(r frame.Receipt) bool { return r.Fault != nil && r.Fault.Code == core.FaultClosed }
+
 // The remaining methods need the lock.
+
+// noteClosedOutput calls Options.OutputClosed if a plugin's receipt calls for that.
+func (w *Window) noteClosedOutput(r frame.Receipt) {
+	if w.o.OutputClosed != nil && saysClosed(r) && !w.outage.outputClosed {
+		w.outage.outputClosed = true
+		w.mu.After(func() { w.o.OutputClosed(r.Fault) })
+	}
+}
 
 // stuck reports whether p is at a disconnected plugin, or at a destination that does not answer.
 func (w *Window) stuck(p *Item) bool {

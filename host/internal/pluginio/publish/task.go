@@ -174,6 +174,8 @@ func (t *Task) onReceipt(r frame.Receipt) {
 	case r.Status == frame.ReceiptConfirmed:
 		t.outcome.Unrouted = r.Unrouted
 		t.finish(fate.ResultDone)
+	case t.LeaveOutages && t.Window != nil && t.Window.RejectsReply(&t.Message, r):
+		t.finish(fate.ResultRefused)
 	case t.leavesOutage(r):
 		t.finish(fate.ResultTransient)
 	case t.Deadline.IsZero(), refused && r.Fault != nil && r.Fault.Transient:

@@ -49,6 +49,12 @@ type Options struct {
 	Answered func(out *frame.Outgoing, r frame.Receipt, took time.Duration)
 	// Recovered, if set, is called when an outage of the connection ends. It must not block.
 	Recovered func()
+	// OutputClosed is set if the plugin writes to the host's standard output, which cannot be reopened. It is
+	// called at the first receipt which says that the output is closed. It must not block.
+	OutputClosed func(cause error)
+	// IsReplyTo, if set, reports whether a ReplyTo rule names a destination. Replies to any other
+	// destination go to an address that the requester chose. It must not block.
+	IsReplyTo func(name string) bool
 	// Delayer is nil without a journal.
 	Delayer Delayer
 }
@@ -346,7 +352,7 @@ func (w *Window) deliver(answers ...answer) {
 		if w.o.Answered != nil {
 			w.o.Answered(&a.p.Out, a.r, time.Since(w.created)-a.p.queuedAt)
 		}
-		a.p.Receiver.Receive(a.p.Token, a.r)
+		a.p.Receiver.Receive(a.p.Token, a.p.forSender(a.r))
 		answers[i] = answer{}
 	}
 }
@@ -502,9 +508,12 @@ func (w *Window) remove(p *Item) {
 func (w *Window) complete(p *Item, r frame.Receipt) answer {
 	w.remove(p)
 	w.counts.add(r.Status)
-	p.receipt = r
+	if w.replyFate(&p.Out, r) == replyDropped {
+		w.dropReply(p, r)
+	}
+	p.receipt = p.forSender(r)
 	if p.Tries.Flight != 0 {
-		w.endFlight(p, r)
+		w.endFlight(p, p.receipt)
 	}
 	return answer{p, r}
 }
@@ -521,6 +530,7 @@ func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
 	if w.awaitLinkReport(p, r) {
 		return answers
 	}
+	w.noteClosedOutput(r)
 	w.noteReceipt(p, r)
 	w.countLoss(p, r)
 	if w.suspend(p, r) || w.deferRefused(p, r) {
