@@ -22,21 +22,19 @@ const maxCarry = 256 << 10
 
 // carry holds the parts of a delivery that string headers cannot represent: its original name, some
 // AMQP properties, and the types of its headers. They are restored when the message is republished
-// as a copy, dead letter or forward. A reply also has its request's carry. Journals store a carry as
-// JSON, so changes to its fields must be backward compatible.
+// as a copy, dead letter or forward. Journals store a carry as JSON,
+// so changes to its fields must be backward compatible.
 type carry struct {
 	Name       string  `json:"name,omitempty"`
 	Priority   uint8   `json:"priority,omitempty"`
 	Expiration string  `json:"expiration,omitempty"`
 	Timestamp  int64   `json:"timestamp,omitempty"`
 	Typed      []field `json:"typed,omitempty"` // the headers that are not strings
-	// ReplyQueue is the reply-to address, if that is a server-named queue.
-	ReplyQueue string `json:"reply_queue,omitempty"`
 }
 
 // marshal encodes c as JSON. It returns nil if c is empty.
 func (c carry) marshal() []byte {
-	if c.Name == "" && c.Priority == 0 && c.Expiration == "" && c.Timestamp == 0 && c.Typed == nil && c.ReplyQueue == "" {
+	if c.Name == "" && c.Priority == 0 && c.Expiration == "" && c.Timestamp == 0 && c.Typed == nil {
 		return nil
 	}
 	data, _ := json.Marshal(c) // cannot fail for these field types

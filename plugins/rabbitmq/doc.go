@@ -37,13 +37,8 @@
 //
 // # Replies
 //
-// A requester usually asks the broker for a temporary queue, whose name starts with amq.gen-. That
-// queue is deleted when the requester disconnects, and cannot be declared again. If a request's
-// reply-to names such a queue and it is missing, the plugin drops the reply and logs L-REPLY. The
-// request is then acked. This applies only to replies on the endpoint that received the request.
-//
-// A reply to any other missing queue fails, so its request is retried. Under an inbox, the reply
-// waits in the outbox instead. auto_create never creates a reply queue.
+// A reply to a missing queue is refused as not found, which the host takes to mean that the requester
+// has left. auto_create never creates a reply queue. A correlation ID may be binary.
 //
 // With direct reply-to, the broker discards a reply to a client that has left, and nothing is logged.
 //

@@ -98,9 +98,6 @@ func decode(d *amqp.Delivery, copied bool) pluginapi.Delivery {
 	if copied && d.Exchange != "" {
 		kept.Name = m.Name
 	}
-	if to := m.Headers.Value("reply-to"); strings.HasPrefix(to, serverNamed) && len(to) <= maxShortString {
-		kept.ReplyQueue = to
-	}
 	out.Carry = kept.marshal()
 	return out
 }
@@ -180,7 +177,11 @@ func setProperty(p *amqp.Publishing, h core.Header) bool {
 	i := slices.IndexFunc(propertyHeaders[:], func(name string) bool { return len(name) == len(h.Name) && strings.EqualFold(name, h.Name) })
 	// directReplyTo stays a header. As a property, the broker accepts it only from a channel that
 	// consumes direct replies.
-	if i < 0 || len(h.Value) == 0 || len(h.Value) > maxShortString || !utf8.Valid(h.Value) || string(h.Value) == directReplyTo {
+	if i < 0 || len(h.Value) == 0 || len(h.Value) > maxShortString || string(h.Value) == directReplyTo {
+		return false
+	}
+	// A requester matches its correlation ID byte for byte, and some use a binary UUID.
+	if propertyHeaders[i] != "correlation-id" && !utf8.Valid(h.Value) {
 		return false
 	}
 	*properties(p)[i] = string(h.Value)

@@ -4,6 +4,7 @@ package rabbitmq
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -67,4 +68,30 @@ func FuzzCarry(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestASteadyDestinationKeepsItsSenderAmongOneTimeDestinations(t *testing.T) {
+	s := &session{senders: make(map[route]*sender)}
+	use := func(queue string) *sender {
+		to := s.senderFor(route{key: queue})
+		s.markIdle(to)
+		return to
+	}
+	busy := s.senderFor(route{key: "busy"})
+	for i := range maxIdleSenders + 2 {
+		use("early" + strconv.Itoa(i))
+	}
+	steady := use("steady")
+	for i := range 2 * maxIdleSenders {
+		use("late" + strconv.Itoa(i))
+		if use("steady") != steady {
+			t.Fatalf("the steady destination got a new sender after %d others", i+1)
+		}
+	}
+	if s.senders[busy.target] != busy {
+		t.Error("a sender was forgotten while it was in use")
+	}
+	if got, want := len(s.senders), maxIdleSenders+1; got != want {
+		t.Errorf("got %d senders, want %d", got, want)
+	}
 }

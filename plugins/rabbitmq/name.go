@@ -13,9 +13,6 @@ const (
 	// directReplyTo is the prefix of RabbitMQ's direct reply-to addresses. Such an address can
 	// contain slashes, so it must not be parsed as exchange/key.
 	directReplyTo = "amq.rabbitmq.reply-to"
-	// serverNamed is the prefix of the names that the broker generates for temporary queues. Clients
-	// cannot declare such a name, so a queue that is gone never comes back.
-	serverNamed = "amq.gen-"
 )
 
 // route is a name split into an exchange and a routing key. If exchange is empty, key is the name

@@ -37,25 +37,21 @@ func (f *fixture) replyTo(address string) pluginapi.Outgoing {
 	return reply
 }
 
-func TestOnlyAReplyToItsRequestsMissingTemporaryQueueIsDropped(t *testing.T) {
+func TestAReplyToAMissingQueueIsRefusedAsNotFound(t *testing.T) {
 	f := newFixture(t)
-	gone := f.closedReplyQueue()
-	late := f.replyTo(gone)
-	forward, fixed, elsewhere := late, late, late
-	forward.Purpose = pluginapi.PurposeApplication
-	fixed.Carry = nil // as with ReplyTo, when the request has no reply-to
-	elsewhere.Message.Name = f.closedReplyQueue()
-	named := f.replyTo(f.prefix + "answers")
+	temporary, named := f.replyTo(f.closedReplyQueue()), f.replyTo(f.prefix+"answers")
+	servicetest.Expect(t, "receipts", f.publish(f.connect(), temporary, named), "refused not-found", "refused not-found")
+}
 
-	c := f.connect()
-	servicetest.Expect(t, "other messages", f.publish(c, forward, fixed, elsewhere, named),
-		"refused not-found", "refused not-found", "refused not-found", "refused not-found")
-	if r := servicetest.Publish(f.context(), t, c, late)[0]; r.Status != pluginapi.ReceiptConfirmed || !r.Unrouted {
-		t.Errorf("got %+v for the late reply, want it confirmed as unrouted", r)
-	}
-	lines := f.log.Lines("code=L-REPLY")
-	if len(lines) != 1 || !strings.Contains(lines[0], gone) || !strings.Contains(lines[0], "c-7") {
-		t.Errorf("got the log %q, want one line with the queue and the correlation ID", lines)
+func TestAReplyHasABinaryCorrelationIDAsItsProperty(t *testing.T) {
+	const id = "\xff\x00\xfe"
+	f := newFixture(t)
+	queue := f.queue("answers", "classic")
+	reply := servicetest.Message(queue, "pong", "correlation-id", id)
+	reply.Purpose = pluginapi.PurposeReply
+	servicetest.Expect(t, "receipt", f.publish(f.connect(), reply), "confirmed")
+	if got := f.get(queue); got.CorrelationId != id || len(got.Headers) > 0 {
+		t.Errorf("got the property %q and the headers %v, want only the property %q", got.CorrelationId, got.Headers, id)
 	}
 }
 

@@ -5,6 +5,7 @@ package rabbitmq
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -14,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// maxIdleSenders limits the number of open publishing channels. When there are more senders than
-// this, a sender closes its channel as soon as it is idle.
+// maxIdleSenders limits the number of publishing channels that stay open while they are idle. Beyond
+// it, the least recently used one is closed.
 const maxIdleSenders = 128
 
 // publication is a message on its way to the broker.
@@ -23,7 +24,6 @@ type publication struct {
 	route
 	message   amqp.Publishing
 	purpose   pluginapi.Purpose
-	droppable bool // true for a reply that nobody can receive if its queue is missing
 	optional  bool // true if the broker may discard the message when no queue is bound for it
 	index     int
 	done      func(int, pluginapi.Receipt)
@@ -62,7 +62,6 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	for i := range msgs {
 		m, p := &msgs[i], &batch[i]
 		*p = publication{route: parseName(m.Message.Name), purpose: m.Purpose, index: i, done: done}
-		p.droppable = isReplyToTemporaryQueue(m)
 		p.optional = s.settings.AllowUnroutable && p.exchange != "" && m.Purpose == pluginapi.PurposeApplication
 		if i == 0 && !m.Options.IsEmpty() || i > 0 && !m.Options.Equal(msgs[i-1].Options) {
 			options = settings.PublishOptions{}
@@ -100,27 +99,37 @@ func (s *session) sendBatch(target route, batch []*publication, more <-chan stru
 			return
 		}
 	}
-	if s.retire(to) && to.ch != nil {
-		_ = to.ch.Close() // nothing is in flight
+	if oldest := s.markIdle(to); oldest != nil && oldest.ch != nil {
+		_ = oldest.ch.Close() // nothing is in flight
 	}
 }
 
+// senderFor returns the sender of a target, which is in use until markIdle.
 func (s *session) senderFor(target route) *sender {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.senders[target] == nil {
-		s.senders[target] = &sender{session: s, target: target, acceptedKeys: make(map[string]bool)}
+	to := s.senders[target]
+	if to == nil {
+		to = &sender{session: s, target: target, acceptedKeys: make(map[string]bool)}
+		s.senders[target] = to
 	}
-	return s.senders[target]
+	if i := slices.Index(s.idle, to); i >= 0 {
+		s.idle = slices.Delete(s.idle, i, i+1)
+	}
+	return to
 }
 
-// retire forgets an idle sender if there are more than maxIdleSenders, and reports whether it did.
-func (s *session) retire(idle *sender) bool {
+// markIdle notes that a sender has nothing in flight. If too many are idle, it forgets the least
+// recently used one, and returns it.
+func (s *session) markIdle(to *sender) (oldest *sender) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.senders) <= maxIdleSenders {
-		return false
+	s.idle = append(s.idle, to)
+	if len(s.idle) <= maxIdleSenders {
+		return nil
 	}
-	delete(s.senders, idle.target)
-	return true
+	oldest = s.idle[0]
+	s.idle = slices.Delete(s.idle, 0, 1)
+	delete(s.senders, oldest.target)
+	return oldest
 }

@@ -125,10 +125,6 @@ func (s *sender) awaitOldest() {
 	s.matchReturns()
 	var err error
 	switch {
-	case p.returned && p.droppable:
-		s.removeOldest()
-		s.session.dropReply(p)
-		return
 	case p.returned:
 		err = s.unroutable(p)
 	case p.ambiguous:

@@ -42,6 +42,7 @@ type session struct {
 
 	mu      sync.Mutex
 	senders map[route]*sender
+	idle    []*sender                       // the senders with nothing in flight, least recently used first
 	readers map[*driver.Subscription]string // the queue of each running Read
 }
 
