@@ -135,7 +135,7 @@ journal: {path: j.db}
 endpoints:
   n: {transport: nats, settings: {url: "nats://127.0.0.1:1"}}
 subscriptions:
-  - {from: n, name: ask, exec: cat, reply: true}
+  - {from: n, name: ask, options: {group: g}, exec: cat, reply: true}
 `)
 	expect(t, 0, "subscription ask of endpoint n: only a reply-to header is answered", "doctor", "--strict", "--offline", file)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -132,4 +133,20 @@ func TestPluginProcessTrustsSystemRoots(t *testing.T) {
 	s.Handle(s.subscription("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.stop()
+}
+
+func TestAForbiddenResponseTopicDeadLettersItsRequestAtOnce(t *testing.T) {
+	t.Parallel()
+	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t", "pattern readwrite dead"}})
+	s := newService(t, b)
+	host.HandleReply(s.subscription("t", 1), func(context.Context, *host.Message[[]byte]) ([]byte, error) {
+		return []byte("pong"), nil
+	}, host.MaxAttempts(10), host.DeadLetterTo(s.to("dead")))
+	reader := connectAs(t, b.URL(), "reader")
+	dead := reader.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
+	s.Start()
+	b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("ping"), QoS: 1, ResponseTopic: "forbidden"})
+	reader.receiveOne(dead)
+	s.stop()
+	s.expectCodes(map[string]int{"L-REPLY": 1, "L-CAP-DL": 1})
 }

@@ -173,7 +173,7 @@ func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
 	if n := len(asked); n > 0 {
 		t.Errorf("%d more runs", n)
 	}
-	s.expectCodes(map[string]int{"L-REPLY": 1})
+	s.expectCodes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
 }
 
 func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {

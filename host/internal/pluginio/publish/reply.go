@@ -41,7 +41,9 @@ func (w *Window) replyFate(out *frame.Outgoing, r frame.Receipt) replyFate {
 		return replyOrdinary
 	case w.o.IsReplyTo != nil && w.o.IsReplyTo(out.Message.Name):
 		return replyOrdinary
-	case w.outage.disconnected: // the fault may concern the connection, as when a login is denied
+	case w.outage.disconnected && !r.Fault.Transient:
+		// A permanent fault may then concern the connection, as when a login is denied. A transient one
+		// still counts, because Mosquitto can disconnect a client right after forbidding its publish.
 		return replyOrdinary
 	}
 	switch r.Fault.Code {
