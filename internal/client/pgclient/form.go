@@ -6,7 +6,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/text/charset"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 var (
@@ -35,8 +36,8 @@ func setsPassword(s string) bool { return passwordSetting.MatchString(s) }
 // Trim removes what is often copied along with a connection string: white space, a
 // variable's name as in DATABASE_URL=, and quotes.
 func Trim(s string) string {
-	text, _ := charset.DecodeMarked([]byte(s)) // a string that cannot be decoded is unchanged, and CheckForm rejects it
-	s = strings.TrimSpace(string(text))
+	s, _, _ = transform.String(unicode.BOMOverride(transform.Nop), s) // these transformers return no error
+	s = strings.TrimSpace(s)
 	if m := assignment.FindStringSubmatch(s); m != nil {
 		s = m[1]
 	}
