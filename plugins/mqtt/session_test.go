@@ -72,8 +72,9 @@ func TestRestartResumesTheSessionByDefault(t *testing.T) {
 			first.close()
 
 			peer, retained := connectAs(t, url, "peer"), servicetest.Message("a", "retained")
-			retained.Options = servicetest.Options(t, settings.PublishOptions{Retain: true})
-			peer.mustPublish(servicetest.Message("a", "while down"), retained)
+			// At QoS 0 the session does not queue it. The embedded broker resends a session's messages in any order.
+			retained.Options = servicetest.Options(t, settings.PublishOptions{Retain: true, QoS: new(0)})
+			peer.mustPublish(retained, servicetest.Message("a", "while down"))
 
 			second := opened(t, set, u)
 			got, _ := second.receive(second.subscribe(u.Registrations[0]), 1)
