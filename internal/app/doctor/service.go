@@ -58,8 +58,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		return all
 	})
 	for _, e := range endpoints {
-		if checked.View[e.name].Description.GetName() == "nats" {
-			r.noteNATSReplies(e.name, tables())
+		if len(broken) == 0 && !checked.View[e.name].Description.GetRequests() {
+			r.noteReplies(e.name, tables())
 		}
 	}
 	if s.Offline {
@@ -122,13 +122,13 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 	return broken
 }
 
-// noteNATSReplies notes the subscriptions of a NATS endpoint that reply. A NATS client's request has its
-// address in the reply subject, which JetStream uses for its own ack and does not store.
-func (r *Report) noteNATSReplies(endpoint string, tables []core.Table) {
+// noteReplies notes the subscriptions that reply on a transport without native requests. The broker's own way to
+// address a reply may not reach them. For example, JetStream does not store a request's reply subject.
+func (r *Report) noteReplies(endpoint string, tables []core.Table) {
 	for _, t := range tables {
 		if t.Endpoint == endpoint && t.Reply != "" {
-			r.Warn("configuration", fmt.Sprintf("subscription %s of endpoint %s: only a reply-to header is answered, "+
-				"because JetStream does not keep a request's reply subject; set that header to a subject that a stream stores", t.Subscription, endpoint))
+			r.Add("replies", fmt.Sprintf("subscription %s of endpoint %s: only a reply-to header is answered, unless ReplyTo is set; "+
+				"the transport's page says how a requester sets that header", t.Subscription, endpoint), nil)
 		}
 	}
 }
