@@ -8,8 +8,6 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-var scheduled = Filter{State: StateScheduled}
-
 func listed(t *testing.T, a *Admin, f Filter) (got []string) {
 	for after := ""; ; {
 		page := must(a.List(t.Context(), f, after, 1))

@@ -59,7 +59,7 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 	c := &Client{target: t, endpoint: e, log: slog.New(quietHandler{log.Handler()})}
 	d := c.describe(ctx)
 	if c.startErr != nil {
-		return c, nil
+		return c, nil //nolint:nilerr // the client's first call reports it
 	}
 	settings, options, err := t.resolve(e, d)
 	if err != nil {
