@@ -18,16 +18,19 @@ type Linger struct {
 }
 
 // Signal signals c within LingerTime. c must be the same in every call.
-func (l *Linger) Signal(c chan struct{}) {
+func (l *Linger) Signal(c chan struct{}) { l.SignalWithin(c, LingerTime) }
+
+// SignalWithin is like Signal, with another delay. That too must be the same in every call.
+func (l *Linger) SignalWithin(c chan struct{}, delay time.Duration) {
 	if l.armed.Load() {
 		return
 	}
 	l.armed.Store(true)
 	if l.timer != nil {
-		l.timer.Reset(LingerTime)
+		l.timer.Reset(delay)
 		return
 	}
-	l.timer = time.AfterFunc(LingerTime, func() {
+	l.timer = time.AfterFunc(delay, func() {
 		l.armed.Store(false)
 		Signal(c)
 	})

@@ -36,6 +36,8 @@ type AutoWindow struct {
 	// MaxWaiting bounds the growth for deliveries that use credit but cannot run: they are
 	// snoozed, queued behind their key, or waiting for a publish or the journal.
 	MaxWaiting int
+	// Reserve means that [AllowsReserve] is true for all of the source's capability sets.
+	Reserve bool
 }
 
 // pace estimates how many deliveries the handlers finish in the time that the window reads ahead.
@@ -47,6 +49,8 @@ type pace struct {
 	running int  // deliveries that are in a handler
 	backlog int  // deliveries that waited for their keys when the window was last sized
 	widened bool // the window currently exceeds its minimum only because of waiting deliveries
+
+	reserve reserve
 
 	// lookups holds how long the latest lookups of blocked keys took. Only the shortest counts, so
 	// that a pause of the database does not widen the window.
@@ -73,7 +77,7 @@ func (c *Config) Concurrency() int {
 
 // SizeWindow makes the dispatcher size the window of the stream that was just attached.
 func (d *Dispatcher) SizeWindow(a AutoWindow) {
-	d.auto, d.pace.ahead = a, 0
+	d.auto, d.pace.ahead, d.pace.reserve = a, 0, reserve{}
 	d.executor.Source.OnRecycle(d.narrow)
 	d.resize()
 }
@@ -108,13 +112,13 @@ func (d *Dispatcher) resize() {
 		waiting -= len(d.gathering.members)
 	}
 	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
-		d.pace.ahead = 0 // stop prefetching: the handlers are fast, but their messages stay unsettled
+		d.pace.ahead, d.pace.reserve = 0, reserve{} // stop prefetching: the handlers are fast, but their messages stay unsettled
 	}
-	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
+	concurrency, ahead, reserved := d.c.Concurrency(), d.pace.ahead, d.reserveSize()
 	if d.breaker.state != CircuitClosed { // probes run one at a time, so other prefetched messages would only wait
-		concurrency, ahead = max(d.pace.running-d.breaker.probing, 0)+1, d.breaker.spareProbes()
+		concurrency, ahead, reserved = max(d.pace.running-d.breaker.probing, 0)+1, d.breaker.spareProbes(), 0
 	}
-	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)
+	extra := ahead + reserved + min(max(waiting, 0), d.auto.MaxWaiting)
 	if d.queue.newFirst && fromJournal > 0 {
 		extra += concurrency // a new message can overtake stored retries only if it was prefetched
 	}
@@ -124,7 +128,7 @@ func (d *Dispatcher) resize() {
 
 // stopPrefetching shrinks the window until the handlers' pace has been measured again.
 func (d *Dispatcher) stopPrefetching() {
-	d.pace.ahead, d.pace.handled, d.pace.busy = 0, 0, 0
+	d.pace.ahead, d.pace.handled, d.pace.busy, d.pace.reserve = 0, 0, 0, reserve{}
 	d.resize()
 }
 
@@ -179,7 +183,9 @@ func (w *worker) endCall() {
 func (w *worker) reportPace() {
 	d, s, p := w.d, &w.watch, &w.d.pace
 	if s.handled > 0 {
-		p.handled, p.busy, s.handled = p.handled+s.handled, p.busy+time.Since(s.since), 0
+		busy := time.Since(s.since)
+		p.reserve.add(s.handled, busy)
+		p.handled, p.busy, s.handled = p.handled+s.handled, p.busy+busy, 0
 	}
 	readAhead := d.readAhead()
 	if budget := readAhead * time.Duration(d.c.Workers); p.handled > p.ahead || p.busy >= budget {

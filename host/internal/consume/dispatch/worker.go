@@ -163,6 +163,7 @@ func (w *worker) endRetry() {
 func (w *worker) sleep() {
 	w.reportPace()
 	w.d.wakeRescuer()
+	w.d.executor.Source.FlushAcks()
 	p := &w.d.workers
 	p.idle++
 	w.d.mu.Unlock()

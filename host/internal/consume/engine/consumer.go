@@ -167,6 +167,7 @@ func (c *Consumer) Attach(a stream.Attachment) {
 	if c.o.Window.Messages == 0 {
 		usual := int(UsualWindow(c.o.Window, &c.o.Config).Messages)
 		auto := dispatch.AutoWindow{Max: usual, MaxDistant: int(limit.Messages), MaxWaiting: usual}
+		auto.Reserve = !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return !dispatch.AllowsReserve(c) })
 		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
 			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
 		}

@@ -16,6 +16,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
+// fullReserve is how many more messages a window can hold, so that fetches and acks go in batches.
+const fullReserve = 32
+
 // flood delivers n messages as fast as the credit allows. Without credit, it sleeps for step.
 func (b *fixture) flood(n int, step time.Duration, payload string, headers ...string) {
 	b.t.Helper()
@@ -51,9 +54,11 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 		"before any message": {workers: 4, want: 4},
 		"slow":               {takes: []time.Duration{time.Second}, want: 1},
 		"slow workers":       {workers: 8, takes: []time.Duration{time.Second}, want: 8},
-		"10 ms":              {takes: []time.Duration{10 * time.Millisecond}, want: 2},
-		"1 ms":               {takes: []time.Duration{time.Millisecond}, want: 6},
-		"1 ms workers":       {workers: 4, takes: []time.Duration{time.Millisecond}, want: 24},
+		"10 ms":              {takes: []time.Duration{10 * time.Millisecond}, want: 31},
+		"200 ms":             {takes: []time.Duration{200 * time.Millisecond}, want: 2},
+		"too few to batch":   {workers: 16, takes: []time.Duration{time.Second}, want: 16},
+		"1 ms":               {takes: []time.Duration{time.Millisecond}, want: 6 + fullReserve},
+		"1 ms workers":       {workers: 4, takes: []time.Duration{time.Millisecond}, want: 24 + fullReserve},
 		"fast":               {takes: []time.Duration{time.Microsecond}, want: 1024},
 		"slows down":         {takes: []time.Duration{time.Microsecond, time.Second}, want: 1},
 		"speeds up":          {takes: []time.Duration{time.Second, time.Microsecond}, want: 1024},
@@ -84,10 +89,10 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 		roundTrips []time.Duration // the round-trip times, which the plugin cycles through
 		want       uint64
 	}{
-		"near":         {kindA, []time.Duration{ms}, 6},
-		"distant":      {kindA, []time.Duration{10 * ms}, 41},
-		"very distant": {kindA, []time.Duration{150 * ms}, 201},
-		"with pauses":  {kindA, []time.Duration{ms, 50 * ms, 50 * ms}, 6},
+		"near":         {kindA, []time.Duration{ms}, 6 + fullReserve},
+		"distant":      {kindA, []time.Duration{10 * ms}, 41 + fullReserve},
+		"very distant": {kindA, []time.Duration{150 * ms}, 201 + fullReserve},
+		"with pauses":  {kindA, []time.Duration{ms, 50 * ms, 50 * ms}, 6 + fullReserve},
 		"without acks": {core.Capabilities{}, []time.Duration{10 * ms}, 6},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -118,7 +123,7 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 		want      uint64
 	}{
 		"distant":         {kindA, 10 * time.Millisecond, "1us", 4096},
-		"slower handler":  {kindA, 10 * time.Millisecond, "1ms", 41},
+		"slower handler":  {kindA, 10 * time.Millisecond, "1ms", 41 + fullReserve},
 		"near":            {kindA, 2 * time.Millisecond, "1us", 1024},
 		"cumulative acks": {cumulative, 10 * time.Millisecond, "1us", 1024},
 	} {
@@ -127,7 +132,7 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 				b := newFixture(t, tt.source, sleeps, func(s *setup) {
 					s.plugin = func(p *plugin) { p.lag = func() time.Duration { return tt.roundTrip } }
 				})
-				for _, burst := range []int{1, 1, 1, 1, 1, 6000} { // the single messages let the host measure the round trip
+				for _, burst := range []int{1, 1, 1, 1, 1, 10000} { // the single messages let the host measure the round trip
 					b.flood(burst, time.Millisecond, tt.handler)
 					time.Sleep(time.Second)
 				}
@@ -145,11 +150,11 @@ func TestWindowCoversTheLookupOfHeldKeys(t *testing.T) {
 		lookups []time.Duration
 		want    uint64
 	}{
-		"near":         {[]time.Duration{ms, ms, ms}, 8},
-		"distant":      {[]time.Duration{10 * ms, 10 * ms, 10 * ms}, 26},
-		"very distant": {[]time.Duration{time.Second, time.Second, time.Second}, 201},
-		"with pauses":  {[]time.Duration{ms, time.Second, time.Second}, 8},
-		"slows down":   {[]time.Duration{ms, 10 * ms, 10 * ms, 10 * ms}, 26},
+		"near":         {[]time.Duration{ms, ms, ms}, 8 + fullReserve},
+		"distant":      {[]time.Duration{10 * ms, 10 * ms, 10 * ms}, 26 + fullReserve},
+		"very distant": {[]time.Duration{time.Second, time.Second, time.Second}, 201 + fullReserve},
+		"with pauses":  {[]time.Duration{ms, time.Second, time.Second}, 8 + fullReserve},
+		"slows down":   {[]time.Duration{ms, 10 * ms, 10 * ms, 10 * ms}, 26 + fullReserve},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -97,6 +97,7 @@ func number(id string) int {
 }
 
 func (*fixture) Prepare(*frame.Deliveries) {}
+func (*fixture) AckCanWait() bool          { return false }
 func (*fixture) ReturnUnstarted()          {}
 func (*fixture) Wake()                     {}
 

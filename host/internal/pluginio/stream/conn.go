@@ -39,9 +39,10 @@ type conn struct {
 	preparing *frame.Deliveries
 	admitted  []*Item
 
-	linger monitor.Linger
-	wake   chan struct{} // signaled when the writer has work
-	done   chan struct{} // closed when the reader returns
+	linger   monitor.Linger
+	ackDelay monitor.Linger
+	wake     chan struct{} // signaled when the writer has work
+	done     chan struct{} // closed when the reader returns
 }
 
 type connState uint8

@@ -52,6 +52,7 @@ func (i *Item) LeaveToNextOwner() {
 }
 
 func (c *conn) onHandover(m *transportpb.Handover) {
+	c.source.FlushAcks() // the plugin releases a scope only once it has the scope's verdicts
 	timeout := time.Duration(m.GetTimeout())
 	// In a handover caused by a pause, no other consumer is waiting, so DrainLimit does not apply.
 	forPause := c.source.withheld && !slices.ContainsFunc(c.Profiles, func(c core.Capabilities) bool {

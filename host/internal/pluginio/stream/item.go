@@ -48,6 +48,8 @@ type Item struct {
 	key   publish.Fingerprint // identifies the message when it returns after a requeue
 	void  atomic.Uint32       // a fate.Void
 
+	redelivered bool // the source has counted an earlier delivery
+
 	handover *handover // nil unless its scope is being handed over
 	revoked  bool      // the item is void, and its key may have gone to another replica
 	taken    bool      // the item is void, and the plugin reports that another consumer may have it
@@ -127,6 +129,10 @@ func (i *Item) Settle(v frame.VerdictRun) bool {
 		i.settled = i.settled || v.Kind != core.VerdictExtend
 		if v.Kind == core.VerdictRequeue {
 			i.conn.requeued(i, &v)
+		}
+		if i.ackCanWait(&v) {
+			i.conn.delayAck(v)
+			break
 		}
 		i.conn.queueVerdict(v)
 		if c := i.Caps; v.Kind == core.VerdictRelease && c.Ack == core.AckSingle && c.Requeue == core.RequeueNone && c.Unsettled != core.UnsettledOnTimeout {

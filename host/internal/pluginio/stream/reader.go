@@ -139,7 +139,7 @@ func (c *conn) admit(f *frame.Deliveries, index int, now time.Time) *Item {
 	}
 	i.ID, i.Received, i.Caps = d.ID, now, &c.Profiles[d.Profile]
 	i.conn, i.frame, i.index, i.scope = c, f, index, d.Scope
-	i.weight = uint64(frame.Weight(&d.Message))
+	i.weight, i.redelivered = uint64(frame.Weight(&d.Message)), d.Attempt > 1
 	c.lastID = d.ID
 	c.window.add(i)
 	if extends(i.Caps) {

@@ -83,6 +83,9 @@ type Sink interface {
 	Sweep(mark func(*Item))
 	// ReturnUnstarted refunds the items that no handler has started and for which Overstays is true.
 	ReturnUnstarted()
+	// AckCanWait reports whether the workers have so much to do that an ack can wait for others.
+	// If so, the sink must call Source.FlushAcks when a worker becomes idle.
+	AckCanWait() bool
 	// Wake reports that a seek or the subscription has ended, or that ownership has changed.
 	Wake()
 }

@@ -4,6 +4,7 @@ package stream
 
 import (
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
@@ -15,11 +16,15 @@ import (
 // maxRuns is how many groups of equal, consecutive verdicts go in one request.
 const maxRuns = 1024
 
+// maxAckDelay is how long an ack waits for others if Sink.AckCanWait allows that. Any other request sends it sooner.
+const maxAckDelay = 200 * time.Millisecond
+
 // requests holds the requests that the writer has yet to send.
 type requests struct {
 	credit   bool
 	runs     []frame.VerdictRun
 	verdicts uint64 // the number of queued verdicts, without lease extensions
+	delayed  bool   // some of the verdicts are acks that may wait for maxAckDelay
 	seek     *transportpb.Seek
 	drain    bool
 	stop     bool
@@ -97,6 +102,25 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 		monitor.Signal(c.wake)
 	}
 	c.out.add(r)
+}
+
+// ackCanWait reports whether v is an ack that may wait for maxAckDelay. A crash repeats such a message, and may
+// count an attempt. The acks of redelivered messages do not wait, so that repeated crashes count only one.
+func (i *Item) ackCanWait(v *frame.VerdictRun) bool {
+	return v.Kind == core.VerdictAck && !v.WantResult && !i.redelivered && !i.Leaving() && i.conn.sink.AckCanWait()
+}
+
+func (c *conn) delayAck(r frame.VerdictRun) {
+	c.out.add(r)
+	c.out.delayed = true
+	c.ackDelay.SignalWithin(c.wake, maxAckDelay)
+}
+
+// FlushAcks sends the acks that wait for maxAckDelay.
+func (s *Source) FlushAcks() {
+	if c := s.conn; c != nil && c.out.delayed {
+		monitor.Signal(c.wake)
+	}
 }
 
 // barrier arranges for the callback to run, with the lock held, once the host has read all that the plugin has
