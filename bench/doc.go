@@ -12,8 +12,8 @@
 // multiplies the message counts. Values far below 1 only check that the benchmarks run, because
 // the messages then fit in buffers. Raw samples are saved in bin/bench.txt.
 //
-// For a CPU profile of longshore's last sample in Realistic, Production, Tutorial or KeyOrder, set
-// LONGSHORE_BENCH_PROFILE to an absolute path. To add a row, call compare from a benchmark.
+// For a CPU profile of longshore's last sample in Ordinary, Realistic, Production, Tutorial or KeyOrder,
+// set LONGSHORE_BENCH_PROFILE to an absolute path. To add a row, call compare from a benchmark.
 //
 // # Method
 //

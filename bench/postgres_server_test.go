@@ -89,6 +89,37 @@ func (s *sample) span(pids []int) (report func(n int)) {
 	}
 }
 
+// A usage is what a consumer and the server have used up to some moment.
+type usage struct {
+	consumer reading
+	server   time.Duration
+	commits  int64
+}
+
+// usageReader returns a function that reads the usage of a program and the server. It connects in
+// advance, so that the connection's cost is not measured.
+//
+// Commits are counted by transaction IDs, because the server's statistics lag by a second or more.
+// Only transactions that write take an ID, and only those wait for the disk.
+func (pg pgServer) usageReader(s *sample) (read func(pid int) usage) {
+	pool := postgres.Pool(s, pg.URL("postgres"))
+	s.check(pool.Ping(s.ctx))
+	return func(pid int) usage {
+		u := usage{consumer: s.read(withPlugins(pid)), server: serverCPU()}
+		s.check(pool.QueryRow(s.ctx, "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint").Scan(&u.commits))
+		return u
+	}
+}
+
+// reportUsage reports the rate and the cost of n messages between two readings.
+func (s *sample) reportUsage(n int, from, to usage) {
+	s.reportRate(n, from.consumer, to.consumer)
+	if to.server > 0 {
+		s.ReportMetric(float64(to.server-from.server)/float64(n), "postgres-cpu-ns/msg")
+	}
+	s.ReportMetric(float64(to.commits-from.commits)/float64(n), "commits/msg")
+}
+
 // serverCPU returns the CPU time of this process's PostgreSQL server, on Linux.
 func serverCPU() (total time.Duration) {
 	const tick = 10 * time.Millisecond

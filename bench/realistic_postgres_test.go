@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/bench/workload"
 )
@@ -35,12 +36,8 @@ import (
 // then follows the number of tables, so it gets 256, and is measured on the first half of the
 // backlog. Unlike longshore, it does not store attempt counts.
 func realisticOnPostgres(b *testing.B) {
-	pg := newPGServer(b, "max_connections=1200")
-	url := pg.URL("postgres")
-	c := postgresCase{pg: pg, realisticCase: realisticCase{
-		transport: "postgres", addressKey: "url", url: url, failures: workload.Failures,
-		journal: func(*sample) string { return url },
-	}}
+	c := newPostgresCase(newPGServer(b, "max_connections=1200"))
+	c.failures = workload.Failures
 	compare(b, "postgres", realisticBacklog,
 		c.backlog(c.longshore()),
 		c.backlog(c.longshoreWithBudget()),
@@ -65,7 +62,8 @@ func realisticOnPostgres(b *testing.B) {
 // A postgresCase is a realisticCase in which each library has its own tables and publisher.
 type postgresCase struct {
 	realisticCase
-	pg pgServer
+	pg   pgServer
+	pace time.Duration // the time between the messages of a paced sample
 }
 
 // A library is one variant of a postgresCase.
@@ -76,6 +74,14 @@ type library struct {
 	consume func(s *sample) *consumerProgram
 }
 
+func newPostgresCase(pg pgServer) postgresCase {
+	url := pg.URL("postgres")
+	return postgresCase{pg: pg, pace: workload.Pace, realisticCase: realisticCase{
+		transport: "postgres", addressKey: "url", url: url,
+		journal: func(*sample) string { return url },
+	}}
+}
+
 func (c postgresCase) longshore() library {
 	const topic = "orders"
 	return library{
@@ -83,7 +89,7 @@ func (c postgresCase) longshore() library {
 		publish: func(s *sample, n, later int) func() {
 			p := c.publisher(topic, n)
 			if later > 0 {
-				p.Later, p.Every = later, workload.Pace
+				p.Later, p.Every = later, c.pace
 			}
 			return s.runPeer(p)
 		},
@@ -99,11 +105,11 @@ func (c postgresCase) longshoreWithBudget() library {
 }
 
 func (c postgresCase) river(tuning ...string) library {
-	flags := append([]string{"-url", withConnections(c.url, 10), "-delay=925ms", c.callsFlag()}, tuning...)
+	flags := append([]string{"-url", withConnections(c.url, 10), "-delay=925ms", fmt.Sprint("-failures=", c.failures), c.callsFlag(), c.workFlag()}, tuning...)
 	return library{
 		name: "river-tuned",
 		publish: func(s *sample, n, later int) func() {
-			return s.feed(s.riverProgram(), n, later, append(flags, "feed")...)
+			return c.feed(s, s.riverProgram(), n, later, append(flags, "feed")...)
 		},
 		consume: func(s *sample) *consumerProgram {
 			return s.startConsumer(s.riverProgram(), append(flags, fmt.Sprint("-n=", s.n), "orders")...)
@@ -117,7 +123,7 @@ func (c postgresCase) watermill(tables int, tuning ...string) library {
 	return library{
 		name: "watermill-tuned",
 		publish: func(s *sample, n, later int) func() {
-			return s.feed(s.watermillProgram(), n, later, append(flags, "-feed")...)
+			return c.feed(s, s.watermillProgram(), n, later, append(flags, "-feed")...)
 		},
 		consume: func(s *sample) *consumerProgram {
 			if c.keepOrder && c.failures > 0 { // measure only the first half, after which some tables run out of messages
@@ -129,9 +135,9 @@ func (c postgresCase) watermill(tables int, tuning ...string) library {
 }
 
 // feed runs a program that publishes with workload.Feed.
-func (s *sample) feed(program string, n, later int, args ...string) (resume func()) {
-	counts := []string{fmt.Sprint("-n=", n), fmt.Sprint("-later=", later)}
-	return s.startPeer(exec.CommandContext(s.ctx, program, append(counts, args...)...))
+func (c postgresCase) feed(s *sample, program string, n, later int, args ...string) (resume func()) {
+	flags := []string{fmt.Sprint("-n=", n), fmt.Sprint("-later=", later), fmt.Sprint("-pace=", c.pace)}
+	return s.startPeer(exec.CommandContext(s.ctx, program, append(flags, args...)...))
 }
 
 // backlog measures a library that starts with a backlog, after the table statistics are updated.
@@ -141,27 +147,29 @@ func (c postgresCase) backlog(l library) variant {
 		l.publish(s, s.n, 0)
 		c.pg.Exec(s, "VACUUM ANALYZE")
 		c.pg.Exec(s, "CHECKPOINT")
+		read := c.pg.usageReader(s)
 		p := l.consume(s)
-		from, serverFrom := p.read(workload.Warm), serverCPU()
-		to, serverTo := p.read(workload.Measured), serverCPU()
-		measured := s.n - 2*(s.n/5)
-		s.reportRate(measured, from, to)
-		if serverTo > 0 {
-			s.ReportMetric(float64(serverTo-serverFrom)/float64(measured), "postgres-cpu-ns/msg")
-		}
+		p.await(workload.Warm)
+		from := read(p.pid)
+		p.await(workload.Measured)
+		s.reportUsage(s.n-2*(s.n/5), from, read(p.pid))
 		p.finish(c.keepOrder)
 		s.reportMemory(p.pid)
 	}}
 }
 
-// paced measures the latency of messages that do not fail, under a light load.
+// paced measures the latency of messages that do not fail, under a light load. It also
+// measures their cost, in which the server's share includes publishing.
 func (c postgresCase) paced(l library) variant {
 	return variant{l.name, func(s *sample) {
 		c.pg.reset(s)
 		resume := l.publish(s, s.n/5, s.n-s.n/5)
+		read := c.pg.usageReader(s)
 		p := l.consume(s)
 		p.await(workload.Warm)
+		from := read(p.pid)
 		resume()
 		p.reportWaits(c.keepOrder)
+		s.reportUsage(s.n-s.n/5, from, read(p.pid))
 	}}
 }

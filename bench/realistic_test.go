@@ -104,9 +104,11 @@ type realisticCase struct {
 	url         string
 	consumerURL string // empty if the consumers use url too
 	keepOrder   bool
-	failures    float64 // the share of messages that fail once
-	workers     int     // concurrent handler calls, if not the usual 64; only for PostgreSQL
-	budget      int64   // longshore's memory budget in bytes; 0 sets none
+	failures    float64       // the share of messages that fail once
+	workers     int           // concurrent handler calls, if not the usual 64; watermill follows it only on PostgreSQL
+	work        time.Duration // the duration of a handler call, if not the usual 2 ms
+	brokerPIDs  []int         // if not nil, backlog also reports the CPU time of these processes
+	budget      int64         // longshore's memory budget in bytes; 0 sets none
 	// journal returns the URL of an empty PostgreSQL database. If it is nil, longshore uses SQLite.
 	journal func(*sample) string
 	// filled maps a message count to a topic with that many messages, which samples share. It is nil if
@@ -172,8 +174,13 @@ func (c realisticCase) backlog(start starter) func(*sample) {
 	return func(s *sample) {
 		topic := c.fill(s)
 		p := start(s, topic)
-		from, to := p.read(workload.Warm), p.read(workload.Measured)
-		s.reportRate(s.n-2*(s.n/5), from, to)
+		from, brokerFrom := p.read(workload.Warm), s.read(c.brokerPIDs)
+		to, brokerTo := p.read(workload.Measured), s.read(c.brokerPIDs)
+		measured := s.n - 2*(s.n/5)
+		s.reportRate(measured, from, to)
+		if brokerTo.cpu > 0 {
+			s.ReportMetric(float64(brokerTo.cpu-brokerFrom.cpu)/float64(measured), "broker-cpu-ns/msg")
+		}
 		p.finish(c.keepOrder)
 		s.reportMemory(p.pid)
 	}
@@ -314,12 +321,14 @@ func (c realisticCase) pulsarClient(s *sample, topic string) *consumerProgram {
 func (c realisticCase) flags(s *sample, topic string) []string {
 	return []string{
 		"-n", fmt.Sprint(s.n), "-broker", c.transport, "-topic", topic, "-failures", fmt.Sprint(c.failures),
-		fmt.Sprint("-keep-order=", c.keepOrder), c.callsFlag(),
+		fmt.Sprint("-keep-order=", c.keepOrder), c.callsFlag(), c.workFlag(),
 	}
 }
 
 func (c realisticCase) callsFlag() string {
 	return fmt.Sprint("-calls=", cmp.Or(c.workers, workload.Workers))
 }
+
+func (c realisticCase) workFlag() string { return fmt.Sprint("-work=", cmp.Or(c.work, workload.Work)) }
 
 func (c realisticCase) consumerAddress() string { return cmp.Or(c.consumerURL, c.url) }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command orders is longshore's side of the realistic benchmark: a service with the defaults of
-// package service, which logs to standard error.
+// Command orders is longshore's side of the realistic and ordinary benchmarks: a service with the
+// defaults of package service, which logs to standard error.
 package main
 
 import (
@@ -30,10 +30,12 @@ func main() {
 	journal := flag.String("journal", "orders.db", "a SQLite file or a PostgreSQL URL")
 	budget := flag.Int64("budget", 0, "the memory budget in bytes; 0 sets none")
 	workers := flag.Int("calls", workload.Workers, "concurrent handler calls")
+	work := flag.Duration("work", workload.Work, "the duration of a handler call")
 	flag.Parse()
 	defer workload.Profile()()
 
 	orders := workload.NewHandler(*n, *failures, os.Stdout)
+	orders.SetWork(*work)
 	rules := []host.Rule{host.Workers(*workers)}
 	if *keepOrder {
 		rules = append(rules, host.ByKey(), host.KeepOrder())

@@ -52,6 +52,7 @@ type bench struct {
 	failures   float64
 	delay      time.Duration
 	cooldown   time.Duration
+	work, pace time.Duration
 	tuned      bool
 	insertRow  string
 	order      order
@@ -67,10 +68,12 @@ func main() {
 	flag.DurationVar(&b.delay, "delay", 0, "the retry delay, or the mean time between inserts")
 	flag.BoolVar(&b.tuned, "tuned", false, "fetch as often as River allows")
 	flag.StringVar(&b.insertRow, "row", "", "`SQL` that inserts a business row from a customer and an amount")
-	flag.DurationVar(&b.cooldown, "cooldown", river.FetchCooldownMin, "the time between fetches of orders")
+	flag.DurationVar(&b.cooldown, "cooldown", river.FetchCooldownMin, "the time between fetches of orders; 0 keeps River's defaults")
 	flag.IntVar(&b.later, "later", 0, "jobs that feed inserts at a steady pace, after the first n")
 	flag.Float64Var(&b.failures, "failures", workload.Failures, "the share of orders that fail once")
 	flag.IntVar(&b.calls, "calls", workload.Workers, "concurrent handler calls for orders")
+	flag.DurationVar(&b.work, "work", workload.Work, "the duration of a handler call for orders")
+	flag.DurationVar(&b.pace, "pace", workload.Pace, "the time between the later jobs of feed")
 	flag.Parse()
 	run := map[string]func(context.Context) []time.Duration{
 		"fail-once": b.failOnce, "insert": b.insert, "latency": b.latency, "orders": b.orders, "feed": b.feed, "shop": b.shop,

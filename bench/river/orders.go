@@ -22,10 +22,11 @@ type orderArgs struct{ workload.Order }
 
 func (orderArgs) Kind() string { return "workload" }
 
-// orders is River's side of the realistic benchmark.
+// orders is River's side of the realistic and ordinary benchmarks.
 func (b *bench) orders(ctx context.Context) []time.Duration {
 	handler, workers := workload.NewHandler(b.n, b.failures, os.Stdout), river.NewWorkers()
 	handler.SetWorkers(b.calls)
+	handler.SetWork(b.work)
 	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[orderArgs]) error {
 		return handler.HandleInTurn(&job.Args.Order)
 	}))
@@ -77,8 +78,8 @@ func (b *bench) shop(ctx context.Context) []time.Duration {
 
 // feed inserts the jobs of the "orders" benchmark. River sends at most one notification per FetchCooldown.
 func (b *bench) feed(ctx context.Context) []time.Duration {
-	client := must(river.NewClient(riverpgxv5.New(b.pool), &river.Config{FetchCooldown: river.FetchCooldownMin}))
-	workload.Feed(b.n, b.later, 1, func(_ int, payloads [][]byte) {
+	client := must(river.NewClient(riverpgxv5.New(b.pool), &river.Config{FetchCooldown: b.cooldown}))
+	workload.Feed(b.n, b.later, 1, b.pace, func(_ int, payloads [][]byte) {
 		jobs := make([]river.InsertManyParams, len(payloads))
 		for i, payload := range payloads {
 			var args orderArgs

@@ -49,15 +49,18 @@ func main() {
 	database := flag.String("database", "", "run the production benchmark instead, on Kafka and this PostgreSQL URL")
 	forwarders := flag.Int("forwarders", 1, "with -database, the number of outbox tables")
 	calls := flag.Int("calls", workload.Workers, "with -orders on PostgreSQL, concurrent handler calls")
+	work := flag.Duration("work", workload.Work, "with -orders, the duration of a handler call")
+	ordinary := flag.Bool("ordinary", false, "with -orders, keep watermill's defaults and set up no retries")
 	var tables sqlTables
 	flag.IntVar(&tables.count, "tables", 1, "on PostgreSQL, the number of tables that share the keys")
 	flag.DurationVar(&tables.poll, "poll", pollInterval, "on PostgreSQL, the time between the queries of an idle table")
 	flag.BoolVar(&tables.queue, "queue", false, "on PostgreSQL, use the queue schema instead of offsets")
 	feed := flag.Bool("feed", false, "publish the messages of package workload to PostgreSQL instead")
 	later := flag.Int("later", 0, "with -feed, messages to publish at a steady pace, after the first n")
+	pace := flag.Duration("pace", workload.Pace, "with -feed, the time between the later messages")
 	flag.Parse()
 	if *feed {
-		tables.feed(*url, int(*n), *later)
+		tables.feed(*url, int(*n), *later, *pace)
 		return
 	}
 	if *database != "" {
@@ -67,7 +70,8 @@ func main() {
 	if *orders {
 		handler := workload.NewHandler(int(*n), *failures, os.Stdout)
 		handler.SetWorkers(*calls)
-		runOrders(*name, *url, *topic, handler, *keepOrder, tables)
+		handler.SetWork(*work)
+		runOrders(*name, *url, *topic, handler, *keepOrder, *ordinary, tables)
 		return
 	}
 

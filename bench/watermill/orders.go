@@ -34,18 +34,20 @@ type orders struct {
 	subscribed func() // if not nil, runs once the router has subscribed
 }
 
-func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder bool, tables sqlTables) {
+func runOrders(broker, url, topic string, handler *workload.Handler, keepOrder, ordinary bool, tables sqlTables) {
 	router, err := message.NewRouter(message.RouterConfig{}, errorLogger)
 	check(err)
 	o := &orders{url: url, topic: topic, keepOrder: keepOrder, handler: handler, router: router}
-	switch broker {
-	case "kafka":
+	switch {
+	case ordinary:
+		o.withDefaults(broker, tables)
+	case broker == "kafka":
 		o.onKafka()
-	case "nats":
+	case broker == "nats":
 		o.onNATS()
-	case "rabbitmq":
+	case broker == "rabbitmq":
 		o.onRabbitMQ()
-	case "postgres":
+	case broker == "postgres":
 		o.onPostgres(tables)
 	default:
 		log.Fatalf("unknown broker %q", broker)

@@ -62,7 +62,7 @@ func connect(url string, connections int) sql.Beginner {
 }
 
 // feed creates the tables and publishes to them.
-func (t sqlTables) feed(url string, n, later int) {
+func (t sqlTables) feed(url string, n, later int, pace time.Duration) {
 	const connections = 8
 	db, config := connect(url, connections), t.config()
 	s, err := sql.NewSubscriber(db, config, logger)
@@ -72,7 +72,7 @@ func (t sqlTables) feed(url string, n, later int) {
 	}
 	p, err := sql.NewPublisher(db, sql.PublisherConfig{SchemaAdapter: config.SchemaAdapter}, logger)
 	check(err)
-	workload.Feed(n, later, t.count, func(table int, payloads [][]byte) {
+	workload.Feed(n, later, t.count, pace, func(table int, payloads [][]byte) {
 		messages := make([]*message.Message, len(payloads))
 		for i, payload := range payloads {
 			messages[i] = message.NewMessage(watermill.NewUUID(), payload)
@@ -92,21 +92,23 @@ func (o *orders) onPostgres(t sqlTables) {
 		InitializeSchema: true, PollInterval: pollInterval,
 	}, logger)
 	check(err)
-	handle := func(m *message.Message) error {
-		<-o.router.Running() // wait for all subscribers, or some tables would be drained before others start
-		return decode(m, o.handler.HandleInTurn)
-	}
 	for table := range t.count {
-		h := o.router.AddConsumerHandler(ordersTopic(table), ordersTopic(table), s, handle)
+		h := o.router.AddConsumerHandler(ordersTopic(table), ordersTopic(table), s, o.handleOnceRunning)
 		if o.keepOrder {
 			h.AddMiddleware(retryInPlace.Middleware)
 			continue
 		}
 		moveFailures(h, retryPublisher{}, retryTopic(table))
 		if table%tablesPerRetryTable == 0 {
-			o.router.AddConsumerHandler(retryTopic(table), retryTopic(table), retries, handle)
+			o.router.AddConsumerHandler(retryTopic(table), retryTopic(table), retries, o.handleOnceRunning)
 		}
 	}
+}
+
+// handleOnceRunning waits for all subscribers, or some tables would be drained before others start.
+func (o *orders) handleOnceRunning(m *message.Message) error {
+	<-o.router.Running()
+	return decode(m, o.handler.HandleInTurn)
 }
 
 // retryPublisher inserts a failed message in the transaction that acks it, which saves a commit.

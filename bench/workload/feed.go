@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// Pace is the time between messages under a light load.
+// Pace is the usual time between messages under a light load.
 const Pace = time.Millisecond
 
 // maxBatch is the most messages that Feed passes to one insert.
 const maxBatch = 1000
 
 // Feed publishes n messages at full speed and prints a line. After reading a byte of standard input,
-// it publishes another `later` messages, one per [Pace]. It returns when the input closes.
+// it publishes another `later` messages, one per `pace`. It returns when the input closes.
 //
 // The keys are spread over `lanes` goroutines. Each calls insert with all of its waiting messages, one
 // call at a time, so a key's messages are stored in order.
-func Feed(n, later, lanes int, insert func(lane int, payloads [][]byte)) {
+func Feed(n, later, lanes int, pace time.Duration, insert func(lane int, payloads [][]byte)) {
 	var pending sync.WaitGroup
 	queues := make([]chan []byte, lanes)
 	for lane := range queues {
@@ -53,6 +53,6 @@ func Feed(n, later, lanes int, insert func(lane int, payloads [][]byte)) {
 	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 		return
 	}
-	publish(n, later, Pace)
+	publish(n, later, pace)
 	_, _ = io.Copy(io.Discard, os.Stdin) // an error also means that the benchmark is over
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package workload is the work of the realistic and production benchmarks. The programs under test
+// Package workload is the work of the realistic, ordinary and production benchmarks. The programs under test
 // share it, and report their progress to the benchmark as lines on standard output.
 package workload
 
@@ -19,7 +19,7 @@ const (
 	Size    = 512 // bytes of JSON
 	Keys    = 1000
 	Workers = 64
-	Work    = 2 * time.Millisecond // duration of a handler call, standing in for a database call
+	Work    = 2 * time.Millisecond // the usual duration of a handler call, standing in for a database call
 	// Failures is the usual share of messages that fail their first attempt.
 	Failures = 0.05
 )
@@ -39,6 +39,7 @@ type Handler struct {
 	out      io.Writer
 	n        int
 	failures float64
+	work     time.Duration
 	slots    chan struct{} // a semaphore with one slot for each worker
 
 	mu        sync.Mutex
@@ -68,13 +69,13 @@ const maxWaits = 100_000
 // NewHandler returns a handler that reports to out until n orders have succeeded. failures is the
 // share of orders that fail their first attempt.
 func NewHandler(n int, failures float64, out io.Writer) *Handler {
-	return &Handler{out: out, n: n, failures: failures, slots: make(chan struct{}, Workers), states: make([]state, n)}
+	return &Handler{out: out, n: n, failures: failures, work: Work, slots: make(chan struct{}, Workers), states: make([]state, n)}
 }
 
-// Handle sleeps for [Work]. It then fails the first attempt of some orders, and records the others' success.
+// Handle sleeps in place of real work. It then fails the first attempt of some orders, and records the others' success.
 func (h *Handler) Handle(o *Order) error {
 	start := time.Now().UnixNano()
-	time.Sleep(Work)
+	time.Sleep(h.work)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for o.Number >= len(h.states) { // the backlog may be longer than n
@@ -107,6 +108,9 @@ func (h *Handler) Handle(o *Order) error {
 	}
 	return nil
 }
+
+// SetWork sets how long [Handler.Handle] sleeps. The default is [Work]. It must be called before the first order.
+func (h *Handler) SetWork(d time.Duration) { h.work = d }
 
 // SetWorkers sets how many calls of [Handler.HandleInTurn] run at once. The default is [Workers].
 // It must be called before the first of them.

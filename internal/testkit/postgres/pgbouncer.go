@@ -37,7 +37,12 @@ server_login_retry = 1
 // behind it. It stops with the test. Settings have the form "name=value", and override the defaults.
 func (s *Shared) PgBouncer(tb testing.TB, settings ...string) string {
 	tb.Helper()
-	direct := s.Database(tb)
+	return s.server.PgBouncer(tb, s.Database(tb), settings...)
+}
+
+// PgBouncer is like [Shared.PgBouncer], but serves the existing database whose URL is direct.
+func (s *Server) PgBouncer(tb testing.TB, direct string, settings ...string) string {
+	tb.Helper()
 	bouncer := daemon.Start(tb, func(d *daemon.Server) error {
 		program, err := findProgram("pgbouncer")
 		if err != nil {
@@ -48,10 +53,10 @@ func (s *Shared) PgBouncer(tb testing.TB, settings ...string) string {
 			return err
 		}
 		config := filepath.Join(d.Dir, "pgbouncer.ini")
-		if err := os.WriteFile(config, fmt.Appendf(nil, bouncerConfig, s.server.port, port, strings.Join(settings, "\n")), 0o600); err != nil {
+		if err := os.WriteFile(config, fmt.Appendf(nil, bouncerConfig, s.port, port, strings.Join(settings, "\n")), 0o600); err != nil {
 			return err
 		}
-		d.URL = strings.Replace(direct, fmt.Sprintf(":%d/", s.server.port), fmt.Sprintf(":%d/", port), 1)
+		d.URL = strings.Replace(direct, fmt.Sprintf(":%d/", s.port), fmt.Sprintf(":%d/", port), 1)
 		d.Command = func() *exec.Cmd { return command(d.Dir, program, config) }
 		d.Ready = func(ctx context.Context) error { return execSQL(ctx, d.URL, "SELECT") }
 		return errors.Join(chownForServer(d.Dir), chownForServer(config))
