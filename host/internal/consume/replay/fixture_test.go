@@ -42,6 +42,7 @@ type fixture struct {
 	failed  []dlq.Letter
 	broken  bool // makes RecordReplay fail
 	expired []time.Time
+	reads   []int // how many letters each ReadReplay asked for
 
 	handle   func(letter, attempt int) outcome
 	attempts int
@@ -138,6 +139,7 @@ func (f *fixture) RunningReplays(context.Context) ([]dlq.Replay, error) {
 func (f *fixture) ReadReplay(_ context.Context, _, after string, n, size int) (letters []dlq.Letter, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.reads = append(f.reads, n)
 	for _, l := range f.pending {
 		if number(l.ID) > number(after) && len(letters) < n && size > 0 {
 			letters, size = append(letters, l), size-l.Message.Size()

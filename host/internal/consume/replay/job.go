@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -67,7 +68,9 @@ type job struct {
 	stalled  atomic.Bool  // the job can do nothing until a retry is due
 	bytes    atomic.Int64 // the total size of the job's letters that are in flight or waiting
 
-	after     string // the ID of the last letter read
+	after     string // the ID of the last letter started
+	page      page
+	pace      local.Pace
 	exhausted bool
 	inFlight  int
 	waiting   []*message
@@ -119,7 +122,7 @@ func (j *job) run() {
 		lograte.Log(j.log, slog.LevelInfo, fate.LogReplay, "replaying dead letters", "count", j.Pending)
 		j.Starts++ // j.deliver stores this count before any message runs, which is how crashes are detected
 		j.deliver()
-		j.Starts, j.waiting = 0, nil // waiting letters stay pending
+		j.Starts, j.waiting, j.page = 0, nil, page{} // these letters stay pending
 		lograte.Log(j.log, slog.LevelInfo, fate.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
 	}
 	for !j.record() {
@@ -137,7 +140,9 @@ func (j *job) deliver() {
 		wait := recordInterval
 		j.checkIdle()
 		due := j.checkpoint().Starts > j.saved.Starts || time.Since(j.recorded) >= recordInterval || len(j.unrecorded.Succeeded)+len(j.unrecorded.Failed) >= recordCount
-		if due && !j.record() {
+		failed := due && !j.record()
+		j.page.expire()
+		if failed {
 			wait = pollInterval
 		} else if j.ctx.Err() == nil && !j.idle {
 			wait = min(j.startRetries(), j.startNew())
@@ -211,15 +216,14 @@ func (j *job) room() int {
 	return n
 }
 
-// startNew reads and starts as many letters as it may, and returns the delay until the next check. It does
-// not read ahead, so that a deleted letter is not replayed much later.
+// startNew starts as many letters as it may, and returns the delay until the next check.
 func (j *job) startNew() time.Duration {
 	n, wait := j.room(), recordInterval
 	if n <= 0 || !j.turn.Load() {
 		return wait
 	}
-	bytes := j.memory.Room(j.bytes.Load(), j.waitingBytes())
-	if bytes <= 0 {
+	bytes := j.memory.Room(j.bytes.Load()+j.page.bytes, j.waitingBytes())
+	if bytes <= 0 && len(j.page.messages) == 0 {
 		return wait
 	}
 	if j.limiter != nil {
@@ -229,18 +233,21 @@ func (j *job) startNew() time.Duration {
 			return time.Duration(math.Ceil(min((1-tokens)/j.Rate*float64(time.Second), float64(wait))))
 		}
 	}
-	letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, n, int(bytes))
-	if !j.r.succeeded(err) {
-		return pollInterval
+	if len(j.page.messages) == 0 {
+		letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, max(n, j.pace.Get(time.Now())), int(bytes))
+		if !j.r.succeeded(err) {
+			return pollInterval
+		}
+		j.exhausted = len(letters) == 0
+		j.page = newPage(letters)
 	}
-	j.exhausted = len(letters) == 0
-	letters = letters[:min(len(letters), n)]
+	n = min(n, len(j.page.messages))
 	if j.limiter != nil {
-		j.limiter.AllowN(time.Now(), len(letters))
+		j.limiter.AllowN(time.Now(), n)
 	}
-	for _, l := range letters {
-		j.after = l.ID
-		m := &message{Letter: l}
+	for range n {
+		m := j.page.pop()
+		j.after = m.ID
 		j.bytes.Add(m.size())
 		j.start(m)
 	}
@@ -291,6 +298,7 @@ func (j *job) apply(m *message) {
 		return
 	}
 	j.bytes.Add(-m.size())
+	j.pace.Add(time.Now())
 	switch {
 	case failure != nil:
 		m.Replays++

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 func TestReplayProgress(t *testing.T) {
@@ -58,6 +59,58 @@ func TestReplayProgress(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReadsFollowThePaceOfTheHandlers(t *testing.T) {
+	for name, tt := range map[string]struct {
+		letters        int
+		options        dlq.ReplayOptions
+		reads, largest int
+	}{
+		"fast": {5000, dlq.ReplayOptions{}, 14, 1024},
+		"slow": {10, dlq.ReplayOptions{Rate: 1}, 11, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(tt.letters, 0, tt.options, always(succeeds))
+				f.start(t, 0)
+				time.Sleep(time.Minute)
+				f.expect(t, counts{tt.letters, 0, 0, dlq.ReplayDone})
+				if len(f.reads) > tt.reads || slices.Max(f.reads) != tt.largest {
+					t.Errorf("got reads of %v letters, want at most %d reads, the largest of %d", f.reads, tt.reads, tt.largest)
+				}
+			})
+		})
+	}
+}
+
+func TestLettersThatWereReadAheadAreNotQueuedAndExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fast, window, deleted = 700, 20, 750
+		var started []int
+		f := newFixture(1000, 0, dlq.ReplayOptions{KeepGoing: true}, func(letter, _ int) outcome {
+			started = append(started, letter)
+			if letter > fast && letter <= fast+window {
+				return outcome{}
+			}
+			return succeeds
+		})
+		f.start(t, 0)
+		time.Sleep(pageLifetime + time.Nanosecond)
+		f.expect(t, counts{fast + window, 1000 - fast, 0, dlq.ReplayRunning})
+		f.do(func() {
+			f.pending = slices.DeleteFunc(f.pending, func(l dlq.Letter) bool { return number(l.ID) == deleted })
+			for _, item := range f.queued {
+				item.Settle(frame.VerdictRun{Kind: core.VerdictAck})
+				item.Recycle()
+			}
+			f.queued = nil
+		})
+		f.expect(t, counts{999, 0, 0, dlq.ReplayDone})
+		if !slices.IsSorted(started) {
+			t.Errorf("the letters started out of order: %v", started)
+		}
+	})
 }
 
 func TestFailedLetterIsRetriedOnTimeAndKeepsItsHistory(t *testing.T) {

@@ -18,14 +18,11 @@ import (
 )
 
 const (
-	// readAhead is how much work, in handler time, is claimed before the workers need it. It
-	// keeps them busy during a commit.
-	readAhead = 100 * time.Millisecond
 	// maxClaimed and maxBytes limit the claimed entries of one subscription. After a crash, that
 	// many messages may run again.
 	maxClaimed = 2048
 	maxBytes   = 16 << 20
-	// busyPace is the number of entries per readAhead at which a subscription counts as busy.
+	// busyPace is the number of entries per ReadAhead at which a subscription counts as busy.
 	// Its claims then wait for batch.Linger, so that each one returns more entries.
 	busyPace = 16
 	// leftDelay is the delay before an entry runs again after its handler has left it unsettled.
@@ -44,19 +41,6 @@ type Target struct {
 	Answered func(waited time.Duration)
 	// ProbeDelay returns the time between two tries of a failing destination, or 0 if it works.
 	ProbeDelay func(core.Destination) time.Duration
-}
-
-// pace estimates how many entries the handlers finish in readAhead.
-type pace struct {
-	since             time.Time
-	current, previous int
-}
-
-func (p *pace) get(now time.Time) int {
-	if elapsed := now.Sub(p.since); elapsed >= readAhead {
-		*p = pace{since: now, previous: int(float64(p.current) * float64(readAhead) / float64(elapsed))}
-	}
-	return min(max(p.current, p.previous), maxClaimed/2)
 }
 
 // feed claims and injects as many due entries as the subscription has room for. It returns how
@@ -81,14 +65,14 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	queued, mayClaim := q.Target.Queued() // read once, so that each group gets the same room
 	q.setStarved(true)                    // set before claiming, so that an entry that finishes meanwhile wakes the feeder
 	if !mayClaim {
-		return readAhead, nil
+		return ReadAhead, nil
 	}
 	starved, waiting := false, q.Target.WaitingBytes(q.memory)
 	for _, g := range groups {
 		c, ok := q.sizeClaim(g, sharing, queued, waiting, now)
 		if !ok {
 			q.noteClaimed(g, false)
-			starved, wait = true, min(wait, readAhead)
+			starved, wait = true, min(wait, ReadAhead)
 			continue
 		}
 		n, err := q.claim(ctx, c, g)
@@ -108,12 +92,12 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	return wait, nil
 }
 
-// setStarved sets q.starved, and returns how many entries the handlers finish in readAhead.
+// setStarved sets q.starved, and returns how many entries the handlers finish in ReadAhead.
 func (q *Queue) setStarved(starved bool) (ahead int) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	q.starved = starved
-	return q.pace.get(time.Now())
+	return q.pace.Get(time.Now())
 }
 
 // sizeClaim returns a claim for the entries of g, or for the ordinary due entries if g is nil. It returns false
@@ -122,7 +106,7 @@ func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now t
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	c = localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
-	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
+	ahead, limit := q.pace.Get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
 	c.Messages = limit
 	if g == nil || g.needsWorkers {
 		c.Messages = min(q.Target.Capacity+ahead-queued, limit)
@@ -256,11 +240,10 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 		l.Line.Stopped, q.followers = true, max(q.followers-1, 0)
 	}
 	if w.op != opRelease {
-		q.pace.get(now)
-		q.pace.current++
+		q.pace.Add(now)
 	}
 	q.f.enqueue(w)
-	hungry := q.starved && len(q.claimed) <= q.Target.Capacity+q.pace.get(now)/2
+	hungry := q.starved && len(q.claimed) <= q.Target.Capacity+q.pace.Get(now)/2
 	unblocks := w.frees != "" && q.stats.Held > 0 && len(q.claimed) == 0
 	if hungry || unblocks || w.op == opReschedule && w.entry.Due.Sub(now) < batch.Linger {
 		q.f.writer.Wake()

@@ -44,7 +44,7 @@ type Queue struct {
 	lookups lookups
 	bytes   int64 // the total size of the claimed messages
 	starved bool  // more entries were due than the subscription had room for
-	pace    pace
+	pace    Pace
 	probes  probeRate
 	// followers limits how many entries a claim may include that are not the first of their key. It grows
 	// with each success and shrinks with each failure, because a failure sends the key's later entries back
