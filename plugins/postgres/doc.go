@@ -22,7 +22,9 @@
 // After a restart or failover, acks of earlier deliveries are refused, because the handlers' writes may be
 // lost. A subscription therefore returns those deliveries to the queue before it claims again.
 //
-// Idle subscriptions wait for a notification, and share one query that polls for them all.
+// Idle subscriptions wait for a notification, and share one query that polls for them all. After a
+// message, a subscription also claims at growing intervals. It skips the first of these claims while
+// all its messages come with notifications.
 //
 // Claims and acks hold an advisory lock on their group. Each is a single query with a small result,
 // so a client that freezes or disappears cannot keep that lock.

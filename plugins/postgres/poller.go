@@ -63,7 +63,14 @@ func (p *poller) wake(matches func(*reader) bool) {
 
 // notify handles a notification for a topic.
 func (p *poller) notify(topic string) {
-	p.wake(func(r *reader) bool { return r.sub.Name == topic })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for r := range p.readers {
+		if r.sub.Name == topic {
+			r.coverage.notify()
+			signal(r.wake)
+		}
+	}
 	signal(p.notified)
 }
 

@@ -27,6 +27,8 @@ const (
 	// minPollInterval is the wait after the first empty claim. It doubles with each further one,
 	// until the poller takes over.
 	minPollInterval = 5 * time.Millisecond
+	// quietTime replaces the first three waits and their claims, while notifications cover all messages.
+	quietTime = (1 + 2 + 4) * minPollInterval
 )
 
 // reader leases the messages of one subscription.
@@ -37,11 +39,13 @@ type reader struct {
 	lease        time.Duration
 	pollInterval time.Duration
 	wake         chan struct{} // signaled when messages may have become available
-	waiting      atomic.Bool   // the reader is blocked on the channel wake
+	waiting      atomic.Bool   // the reader is in await, and needs the poller
 	failed       *failedClaim
 	pacer        *settlePacer
+	coverage     coverage
 
-	averageSize int64 // average size of the last claim's messages; 0 before the first claim
+	quietUntil  time.Time // the next claim waits until this time, unless the reader is woken
+	averageSize int64     // average size of the last claim's messages; 0 before the first claim
 }
 
 // handle identifies one delivery. It stays valid through a reconnect.
@@ -70,7 +74,13 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	if err := r.refundFailedClaim(ctx); err != nil {
 		return err
 	}
-	for wait := minPollInterval; ctx.Err() == nil; {
+	wait := minPollInterval
+	if left := time.Until(r.quietUntil); left > 0 {
+		r.quietUntil = time.Time{}
+		sleep(ctx, left, r.wake)   // the poller can skip this reader, because a claim follows
+		wait = 8 * minPollInterval // continue with the fourth wait
+	}
+	for ctx.Err() == nil {
 		// Do not cancel a running claim, which could leave messages leased with no consumer.
 		found, more, err := r.claim(context.WithoutCancel(ctx), room)
 		r.pacer.setAwaited(more || r.sub.KeepOrder)
@@ -107,6 +117,7 @@ const claimQuery = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5) WHER
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
 	c, began := claimed{origin: origin{r.group, r.db.server}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
+	r.coverage.beginClaim()
 	err = r.db.transact(ctx, func(b *pgx.Batch) {
 		b.Queue(claimQuery, c.group, r.sub.KeepOrder, limit, c.token, r.lease, c.server).QueryRow(func(row pgx.Row) error {
 			err := row.Scan(&c.ids, &c.locations, &c.attempts, &more)
@@ -123,8 +134,13 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 	if err != nil {
 		r.failed.record(c.token, deliveries) // call this before Put, which replaces the handles
 	}
+	r.coverage.endClaim(len(c.ids))
 	if len(deliveries) > 0 {
 		r.sub.Put(deliveries...)
+		tookAll := err == nil && !more && len(deliveries) == len(c.ids)
+		if tookAll && r.coverage.isComplete() {
+			r.quietUntil = time.Now().Add(min(quietTime, r.pollInterval))
+		}
 	}
 	return len(deliveries) > 0, more, err
 }

@@ -177,6 +177,25 @@ func TestIdleSubscriptionsShareOnePoll(t *testing.T) {
 	s.Stop()
 }
 
+func TestNotifiedTrickleNeedsAboutOneClaimPerMessage(t *testing.T) {
+	const series = 20
+	f := newFixture(t)
+	claims, _ := f.countClaimsAndPolls()
+	f.settings.PollInterval = core.Duration(time.Minute)
+	s := f.serve(options{Group: "g"}, servicetest.Always(nil))
+	waittest.Until(t, "a series of messages needs fewer than 1.5 claims each", func() bool {
+		before := claims.Load()
+		for range series {
+			f.produce("notified")
+			s.AwaitRuns(1)
+			f.awaitRows("SELECT count(*) FROM messages", "(0)")
+		}
+		return claims.Load()-before < series*3/2
+	})
+	f.db.exec("SELECT publish('t', 'silent', notify => false)")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 silent")
+}
+
 // Of several concurrent publishers only one sends a notification, so readers must poll for the other topics.
 func TestNotificationOfAnyTopicIsFollowedByAPoll(t *testing.T) {
 	f := newFixture(t)

@@ -50,6 +50,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	}
 	group := changes[len(changes)-1].group
 	if r := s.poller.readerOf(group); r != nil {
+		defer r.wakeForRetry(changes)
 		done := r.pacer.await(ctx)
 		defer done()
 	}
@@ -67,6 +68,19 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	// An ack can release a key, and a requeue can be due at once.
 	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action != actionAck && c.after == 0 })
 	s.poller.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
+}
+
+// wakeForRetry wakes r when the first requeued message is due, if that is within quietTime. No notification announces it.
+func (r *reader) wakeForRetry(changes []change) {
+	first := quietTime
+	for _, c := range changes {
+		if c.action != actionExtend && c.after > 0 {
+			first = min(first, c.after)
+		}
+	}
+	if first < quietTime {
+		time.AfterFunc(first, func() { signal(r.wake) })
+	}
 }
 
 // settle applies changes, and returns a result for each delivery whose lease was still held. Each result is
