@@ -8,15 +8,12 @@ import (
 	"encoding/json"
 	"html"
 	"mime"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"golang.org/x/text/cases"
 	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/text/charset"
@@ -71,28 +68,6 @@ func isText(data []byte) bool {
 		}
 	}
 	return utf8.Valid(data)
-}
-
-// fold normalizes the letter case and Unicode form of text. The result may share memory with buffer.
-func fold(buffer, text []byte) []byte {
-	lower := append(buffer[:0], text...)
-	for i, c := range lower {
-		switch {
-		case c >= utf8.RuneSelf:
-			return foldUnicode(text)
-		case c-'A' <= 'Z'-'A':
-			lower[i] += 'a' - 'A'
-		}
-	}
-	return lower
-}
-
-func foldUnicode(text []byte) []byte {
-	lower := bytes.ToLower(text)
-	if !slices.ContainsFunc(lower, func(c byte) bool { return c >= utf8.RuneSelf }) {
-		return lower
-	}
-	return norm.NFC.Bytes(cases.Fold().Bytes(bytes.ToLower(norm.NFKC.Bytes(text))))
 }
 
 // escapings decode the encodings that escape only some characters. Each returns other data unchanged.

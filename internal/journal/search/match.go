@@ -83,20 +83,17 @@ func (k keyMatcher) Mentions(s string) bool {
 func ByText(text string) Matcher { return newTextMatcher(text, false) }
 
 type textMatcher struct {
-	text []byte // the search text, normalized by the function fold
+	text []byte // the search text, normalized by a folder
 	// visibleOnly leaves out the parts that the tools hide. A user could otherwise guess them byte by byte.
 	visibleOnly bool
 	hidden      map[string]bool // caches isHidden, which would take half of a search's time
-	buffer      []byte          // scratch space for the function fold
+	folder      *folder
 	// ignoresSpace means that white space is removed from the text, and from the data that is searched.
 	ignoresSpace bool
 }
 
-// foldBufferSize saves an allocation for most payloads.
-const foldBufferSize = 16 << 10
-
 func newTextMatcher(text string, visibleOnly bool) textMatcher {
-	return textMatcher{text: fold(nil, []byte(text)), visibleOnly: visibleOnly, hidden: make(map[string]bool), buffer: make([]byte, 0, foldBufferSize)}
+	return textMatcher{text: new(folder).fold([]byte(text)), visibleOnly: visibleOnly, hidden: make(map[string]bool), folder: new(folder)}
 }
 
 // newFindMatcher returns the text matcher of Find. If the text may be a piece of JSON, it ignores white
@@ -196,7 +193,7 @@ func (t textMatcher) findEncoded(data []byte, encodings int, compressed *bool) s
 	if len(data) == 0 {
 		return ""
 	}
-	folded := fold(t.buffer, data)
+	folded := t.folder.fold(data)
 	if t.ignoresSpace {
 		folded = slices.DeleteFunc(folded, isJSONSpace)
 	}
