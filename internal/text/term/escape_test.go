@@ -9,6 +9,7 @@ func TestEscape(t *testing.T) {
 		`{"a":"é"}`:    `{"a":"é"}`,
 		"\x1b[2J\n\t":  `\x1b[2J\n\t`,
 		"\u009b\u202e": `\u009b\u202e`,
+		"a\x7f\ufffd":  "a\\x7f\ufffd",
 		"\xff\x00":     `\xff\x00`,
 		`\n\"\`:        `\\n\\"\\`,
 		"12345678港口":   "12345678港...",

@@ -3,7 +3,6 @@
 package term
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -35,7 +34,7 @@ func (e jsonEscaper) Write(text []byte) (int, error) {
 	var escaped []byte
 	rest := text
 	for {
-		i := bytes.IndexFunc(rest, needsEscape)
+		i := indexUnprintable(rest)
 		if i < 0 {
 			break
 		}
@@ -55,5 +54,19 @@ func (e jsonEscaper) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// needsEscape is false below the space, because JSON has those characters only as white space between values.
-func needsEscape(r rune) bool { return r > '~' && !unicode.IsPrint(r) }
+// indexUnprintable returns the index of the first character to escape, or -1. It skips those below the
+// space, because JSON has them only as white space between values.
+func indexUnprintable(text []byte) int {
+	for i := 0; i < len(text); {
+		if text[i] <= '~' {
+			i++
+			continue
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		if !unicode.IsPrint(r) {
+			return i
+		}
+		i += size
+	}
+	return -1
+}
