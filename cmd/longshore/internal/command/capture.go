@@ -43,10 +43,20 @@ func (c *capture) finish(deadline time.Time) {
 		return
 	}
 	if raw, err := c.r.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			rest := make([]byte, maxPipeBuffer)
-			n, _ := syscall.Read(int(fd), rest) // does not block; fails if the pipe is empty
-			_, _ = c.to.Write(rest[:max(n, 0)])
-		})
+		_ = raw.Control(c.readRest)
+	}
+}
+
+// readRest reads the bytes that are in the pipe, without waiting for more. It runs for most
+// commands and usually finds none, so its buffer is small.
+func (c *capture) readRest(fd uintptr) {
+	buffer := make([]byte, 4<<10)
+	for left := maxPipeBuffer; left > 0; {
+		n, _ := syscall.Read(int(fd), buffer) // does not block; fails if the pipe is empty
+		if n <= 0 {
+			return
+		}
+		_, _ = c.to.Write(buffer[:n])
+		left -= n
 	}
 }

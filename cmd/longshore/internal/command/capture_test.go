@@ -17,9 +17,10 @@ func TestOutputSurvivesAReaderThatMissedItsDeadline(t *testing.T) {
 	defer closeAll(c.r)
 	_ = c.r.SetReadDeadline(time.Now())
 	c.copied <- <-c.copied
-	_, _ = c.w.WriteString("payload")
+	payload := strings.Repeat("payload", 1000) // more than one read takes
+	_, _ = c.w.WriteString(payload)
 	c.finish(time.Now())
-	if got.String() != "payload" {
-		t.Errorf("got %q, want the payload", got.String())
+	if got.String() != payload {
+		t.Errorf("got %d bytes, want the payload's %d", got.Len(), len(payload))
 	}
 }
