@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gctune tunes the garbage collector of a plugin's process.
+// Package gctune tunes the garbage collector of a process with a small heap, such as a plugin.
 package gctune
 
 import "runtime"

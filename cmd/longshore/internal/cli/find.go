@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/base/gctune"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
 )
@@ -90,6 +91,7 @@ a journal or an address is not a TERM, so search for it with --text or --key.
 				}
 				return a.printSearch(cmd.Context(), pages, flags, retries.FindText)
 			}
+			defer gctune.AddBallast()() // a search turns every message into garbage, and keeps little
 			if term != "" {
 				query = search.Anything(term)
 			}
