@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
@@ -26,6 +27,7 @@ type internals struct{ host *Host }
 // linkState holds the host's state for tools and test kits, which reach it through the type internals.
 type linkState struct {
 	skipsDestinationCheck bool
+	checkSource           func(core.Capabilities) error
 	runner                hostlink.Runner
 	onStarted             []func()
 
@@ -35,6 +37,8 @@ type linkState struct {
 }
 
 func (i internals) SkipDestinationCheck() { i.host.link.skipsDestinationCheck = true }
+
+func (i internals) CheckSources(check func(core.Capabilities) error) { i.host.link.checkSource = check }
 
 func (i internals) LinkLike(other hostlink.Host) {
 	i.host.options.linked = other.(internals).host.options.linked
@@ -101,6 +105,23 @@ func (r *run) recordCheck(isValid bool) {
 	r.host.mu.Lock()
 	defer r.host.mu.Unlock()
 	r.host.link.checked = checked
+}
+
+// toolFindings applies the function that was passed to CheckSources, if any.
+func (s *servedSubscription) toolFindings(profiles []core.Capabilities) []Finding {
+	check := s.endpoint.run.host.link.checkSource
+	if check == nil {
+		return nil
+	}
+	for _, c := range profiles {
+		if err := check(c); err != nil {
+			f := s.newFinding()
+			f.Message = err.Error()
+			f.Err = err
+			return []Finding{f}
+		}
+	}
+	return nil
 }
 
 // view returns a description of the endpoint for the operator tools.

@@ -181,7 +181,7 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 		retry = fate.Route{} // Inspect reported an address for copies, but the opened subscription has none
 	}
 	var found []Finding
-	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles), s.lossFindings(profiles)) {
+	for _, f := range slices.Concat(s.policyFindings(profiles, retry), s.ackDeadlineFindings(profiles), s.lossFindings(profiles), s.toolFindings(profiles)) {
 		if f.Places == nil {
 			f.Places = locationStrings(s.locationOf(f.Option))
 		}

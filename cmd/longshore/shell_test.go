@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -227,4 +228,64 @@ subscriptions:
 	expect(t, 3, "missing.sh does not exist", "run", file)
 	expect(t, 3, "missing.sh does not exist", "doctor", file)
 	expect(t, 0, "Handler result", "explain", file)
+}
+
+func numberedLines(count int) string {
+	var lines strings.Builder
+	for i := range count {
+		fmt.Fprintln(&lines, i+1)
+	}
+	return lines.String()
+}
+
+func TestLinesReachAFileInOrderThroughAGroup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := numberedLines(2000)
+	os.WriteFile("lines", []byte(lines), 0o600)
+	wantOutput(t, "pub -t file -s path=a.ss k --lines -f lines", "Published 2000 messages.\n")
+	wantOutput(t, "pub -t file -s path=a.ss k --lines", "Published 0 messages.\n")
+
+	const sub = "sub -t file -s path=a.ss k --option group=g --option replay=true -o raw"
+	subInto := func(flag int) error {
+		out, err := os.OpenFile("out", flag|os.O_CREATE, 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer out.Close()
+		cmd := command(t, strings.Fields(sub)...)
+		cmd.Stdout = out
+		return cmd.Run()
+	}
+	if err := subInto(os.O_RDONLY); err == nil { // it must ack none of the messages that it could not write
+		t.Error("sub did not report the failed write")
+	}
+	if err := subInto(os.O_WRONLY); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile("out"); string(got) != lines {
+		t.Errorf("got %d bytes that differ from the %d published", len(got), len(lines))
+	}
+	wantOutput(t, sub, "")
+}
+
+func TestPubReportsARefusedLineWhileItsInputStaysOpen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const target = " -t zmq -s pattern=queue -s max_message=1KiB jobs "
+	sub := background(t, "Subscribed", strings.Fields("sub"+target+"-s bind=ipc://q --consume -n2 -o raw")...)
+	in, lines, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	defer lines.Close()
+	fmt.Fprintf(lines, "a\n\nb\n%s\n", strings.Repeat("c", 2000))
+	pub := command(t, strings.Fields("pub"+target+"-s connect=ipc://q -s peer_wait=10s --lines")...)
+	pub.Stdin = in
+	r := finish(t, pub)
+	if r.status != 1 || r.out != "Published 2 messages; 1 failed.\n" || !strings.Contains(r.err, "stopped at line 4") {
+		t.Errorf("got %+v, want the counts and the failed line", r)
+	}
+	if got := sub(false); got != "a\nb\n" {
+		t.Errorf("got %q, want the lines before the failure", got)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/plugin/process"
@@ -34,6 +35,9 @@ type Host interface {
 
 	// SkipDestinationCheck keeps Run from looking for missing destinations, for a tool that reports them itself.
 	SkipDestinationCheck()
+	// CheckSources makes Run fail if check refuses a subscription's capabilities. The host checks them before it
+	// connects, and again when it opens the subscription, because only the broker knows some limits.
+	CheckSources(check func(core.Capabilities) error)
 	// LinkLike gives the host the linked transports of another. Call it before Host.Endpoint.
 	LinkLike(other Host)
 	// SetRunner makes RunWithApp and host.RunUntilSignal call run in place of Host.Run.

@@ -33,6 +33,7 @@ type shellFlags struct {
 	output            string
 	headers           []string
 	key, file         string
+	lines             bool
 	showHeaders       bool
 }
 
@@ -77,6 +78,10 @@ func (f *shellFlags) checkArgs(extra int) cobra.PositionalArgs {
 			return fmt.Errorf("unexpected argument %q: quote spaces and wildcards, and give either a service file or --transport", args[n+extra])
 		case len(args) > n && f.file != "":
 			return errors.New("PAYLOAD and --file cannot be combined: use one")
+		case f.lines && len(args) > n:
+			return errors.New("PAYLOAD and --lines cannot be combined: give the lines with --file or on standard input")
+		case f.lines && cmd.Flags().Changed("count"):
+			return errors.New("--count and --lines cannot be combined: use one")
 		case cmd.Flags().Changed("count") && f.count < 1:
 			return fmt.Errorf("--count cannot be %d: use 1 or more", f.count)
 		}
@@ -144,6 +149,7 @@ func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error
 	return parsed.Values, nil
 }
 
+// shellMessage returns the message to send. With --lines, it has no payload.
 func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m core.Message, err error) {
 	if m.Headers, err = parseHeaders(cmd, f.headers); err != nil {
 		return m, err
@@ -155,7 +161,9 @@ func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m 
 		m.Payload = []byte(args[f.targetArgCount()])
 		return m, nil
 	}
-	m.Payload, err = a.readPayload(cmd, f.file)
+	if !f.lines {
+		m.Payload, err = a.readPayload(cmd, f.file)
+	}
 	return m, err
 }
 
@@ -171,18 +179,28 @@ func parseHeaders(cmd *cobra.Command, flags []string) (headers core.Headers, err
 	return headers, nil
 }
 
+// openInput opens a file, or standard input if path is empty or "-". It shows prompt if that is a terminal.
+func (a *App) openInput(path, prompt string) (io.ReadCloser, error) {
+	if path == "" || path == "-" {
+		if term.IsTerminal(a.In) {
+			a.note(prompt)
+		}
+		return io.NopCloser(a.In), nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read payload: %w", err)
+	}
+	return file, nil
+}
+
 // readPayload reads a file, or standard input if path is empty or "-".
 func (a *App) readPayload(cmd *cobra.Command, path string) (payload []byte, err error) {
-	in := a.In
-	switch {
-	case path != "" && path != "-":
-		if in, err = os.Open(path); err != nil {
-			return nil, fmt.Errorf("read payload: %w", err)
-		}
-		defer func() { _ = in.Close() }() // a close error cannot affect data already read
-	case term.IsTerminal(in):
-		a.note("Type the payload, then press Ctrl-D.\n")
+	in, err := a.openInput(path, "Type the payload, then press Ctrl-D.\n")
+	if err != nil {
+		return nil, err
 	}
+	defer func() { _ = in.Close() }() // a close error cannot affect data already read
 	if payload, err = io.ReadAll(io.LimitReader(in, frame.MaxPayload+1)); err != nil {
 		return nil, fmt.Errorf("read payload: %w", err)
 	}

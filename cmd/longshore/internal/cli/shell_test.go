@@ -13,6 +13,8 @@ func TestShellToolsRejectBadArguments(t *testing.T) {
 		"pub postgres://db/shop orders x":            "is a URL, not a service file",
 		"pub -t file a two words":                    `unexpected argument "words"`,
 		"pub -t file a x -f payload":                 "cannot be combined",
+		"pub -t file a x --lines":                    "cannot be combined",
+		"pub -t file a --lines -n 2":                 "cannot be combined",
 		"pub -t file a -f absent":                    "read payload",
 		"pub -t file a -f /dev/zero":                 "exceeds 64 MiB",
 		"pub -t file a x -H k=v":                     "use key:value",

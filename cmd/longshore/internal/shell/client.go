@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
@@ -30,9 +29,6 @@ const (
 	drainLimit = 5 * time.Second
 	// lingerLimit replaces drainLimit after publishing, if the transport waits for its receivers to read.
 	lingerLimit = 20 * time.Second
-	// subscriberPoll is the pause between publishes while waiting for a ZeroMQ
-	// subscriber. It is short enough not to delay Ctrl-C noticeably.
-	subscriberPoll = 50 * time.Millisecond
 )
 
 // Client publishes and subscribes on a Target. Each call runs a temporary host with one
@@ -86,44 +82,6 @@ func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 	return described // ignore err, which may be about settings that the command line supplies later
 }
 
-// Sent counts confirmed publishes.
-type Sent struct {
-	Published int `json:"published"`
-	Unrouted  int `json:"unrouted"` // published, but known to have had no subscriber
-}
-
-// Publish publishes m count times and stops at the first failure. key may be empty.
-func (c *Client) Publish(ctx context.Context, m core.Message, key string, count int) (sent Sent, err error) {
-	limit := drainLimit
-	if c.lingers {
-		limit = lingerLimit
-	}
-	h, e := c.newHostWithin(c.log, limit)
-	publisher := host.To[core.Message](h, e.To(c.target.Name))
-	opts := append(c.sendOptions(), host.WithKey(key))
-	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
-		// A socket that was just bound discards messages until a subscriber reconnects.
-		bound := c.tools.GetSockets() && c.endpoint.Settings["bind"] != nil
-		deadline := time.Now().Add(c.target.Timeout)
-		for sent.Published < count {
-			receipt, err := publisher.Publish(ctx, m, opts...)
-			if err != nil {
-				return err
-			}
-			if receipt.Unrouted && bound && sent.Published == 0 && time.Now().Before(deadline) {
-				time.Sleep(subscriberPoll)
-				continue
-			}
-			sent.Published++
-			if receipt.Unrouted {
-				sent.Unrouted++
-			}
-		}
-		return nil
-	})
-	return sent, err
-}
-
 // Request sends m count times and calls onReply with every reply.
 func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply func(core.Message) error) error {
 	h, e := c.newHost(c.log)
@@ -139,64 +97,6 @@ func (c *Client) Request(ctx context.Context, m core.Message, count int, onReply
 		}
 		return nil
 	})
-}
-
-// Subscribe calls onMessage for every message until ctx ends, the subscription ends, or
-// count messages have arrived. A count of zero means no limit. A message is acked only
-// if onMessage returns nil.
-func (c *Client) Subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error) error {
-	err := c.subscribe(ctx, count, ready, onMessage)
-	// This client never retries, but the host requires a retry destination for some
-	// subscriptions and refuses one for others. If it asked for one, try again with a
-	// dummy. The first try had no effect, because the host checks before connecting.
-	refused, ok := errors.AsType[*host.StartError](err)
-	if ok && slices.ContainsFunc(refused.Findings, func(f host.Finding) bool { return f.Option == "RetryTo" }) {
-		nowhere := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, errors.ErrUnsupported }
-		return c.subscribe(ctx, count, ready, onMessage, host.RetryToFunc(nowhere))
-	}
-	return err
-}
-
-func (c *Client) subscribe(ctx context.Context, count int, ready func(), onMessage func(core.Message) error, rules ...host.Rule) error {
-	rules = append(rules, host.Lossy()) // this client has no place for dead letters
-	var opts []host.SubscriptionOption
-	if c.options != nil {
-		opts = append(opts, host.Options(c.options))
-	}
-	if c.target.Mode == Consume || c.target.choosesGroup(c.tools) || c.target.Options["group"] != nil {
-		// Other consumers share these messages, so do not prefetch any, and do not drop
-		// undecodable ones.
-		opts = append(opts, host.Window(1, 0))
-		rules = append(rules, host.OnUndecodable(host.FailFast))
-	}
-	h, e := c.newHost(c.log)
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	sub, failed := e.Subscription(c.target.Name, opts...), make(chan error, 1)
-	host.Handle(sub, func(_ context.Context, m *host.Message[core.Message]) error {
-		if running.Err() != nil {
-			return host.Leave()
-		}
-		if err := onMessage(m.Value); err != nil {
-			failed <- err
-			stop()
-			return host.Leave()
-		}
-		count--
-		if count == 0 {
-			stop()
-		}
-		return nil
-	}, rules...)
-	err := c.whileRunning(running, h, func(ctx context.Context) error {
-		ready()
-		<-ctx.Done()
-		return nil
-	})
-	if len(failed) > 0 {
-		return <-failed
-	}
-	return err
 }
 
 func (c *Client) newHost(log *slog.Logger) (*host.Host, *host.Endpoint) {
