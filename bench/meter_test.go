@@ -138,14 +138,17 @@ func (s *sample) reportPluginMemory() {
 	s.ReportMetric(s.peakResident(pids[1]), "plugin-rss-B")
 }
 
-// reportMemory reports the peak resident sizes of a process and its plugins, added up.
+// reportMemory reports the peak resident sizes of a process and its plugins, added up. It also reports
+// them without the pages of the programs' files, which the system can share and drop.
 func (s *sample) reportMemory(host int) {
-	var total float64
+	var total, files float64
 	for _, pid := range withPlugins(host) {
 		total += s.peakResident(pid)
+		files += s.procField(pid, "status", "RssFile") * 1024
 	}
 	if total > 0 {
 		s.ReportMetric(total, "rss-B")
+		s.ReportMetric(total-files, "anonymous-B")
 	}
 }
 
