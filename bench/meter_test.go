@@ -148,7 +148,7 @@ func (s *sample) reportMemory(host int) {
 	}
 	if total > 0 {
 		s.ReportMetric(total, "rss-B")
-		s.ReportMetric(total-files, "anonymous-B")
+		s.ReportMetric(total-files, "anon-B")
 	}
 }
 
