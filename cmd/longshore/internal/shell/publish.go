@@ -71,7 +71,7 @@ func (c *Client) Publish(ctx context.Context, next Payloads, headers core.Header
 			err = p.publishRest(ctx)
 		}
 		if p.failure != nil || errors.Is(err, io.EOF) {
-			return nil
+			return nil //nolint:nilerr // the failure is reported below
 		}
 		return err
 	})
