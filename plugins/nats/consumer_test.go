@@ -117,7 +117,13 @@ func TestMessagesThatTheServerGivesUpOnAreLogged(t *testing.T) {
 	f.createConsumer(jetstream.ConsumerConfig{MaxDeliver: 1})
 	sub := f.subscribe(f.name, options{Group: "g"})
 	f.produce("evicted", "exhausted")
+	naks, err := f.js.Conn().SubscribeSync("$JS.EVENT.ADVISORY.CONSUMER.MSG_NAKED." + f.name + ".*")
+	check(t, err)
+	check(t, f.js.Conn().Flush())
 	sub.settle(pluginapi.Verdict{Kind: core.VerdictRequeue}, sub.take(2)[1])
+	// The server gives up only during a pull, so it must have the nak before the last one.
+	_, err = naks.NextMsg(waittest.Timeout)
+	check(t, err)
 	f.produce("next")
 	sub.expect("next")
 	f.awaitLog("ERROR", "sequence=1", "deleted")
