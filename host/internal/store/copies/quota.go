@@ -18,7 +18,7 @@ const (
 	defaultBytes    = 256 << 20
 
 	// These constants estimate the memory used in addition to the message's own bytes.
-	recordBytes = 416
+	recordBytes = 448
 	headerBytes = 48
 	taskBytes   = 1 << 10
 
