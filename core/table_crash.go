@@ -8,7 +8,7 @@ import (
 )
 
 // Party identifies a process that can crash. A crashed process is assumed to restart,
-// unless it is a plugin that the host is told not to restart.
+// unless it is a plugin whose description forbids restarts.
 type Party uint8
 
 // The parties.
