@@ -49,7 +49,7 @@ test test-integration test-race needs reports check lint bench-smoke: export GOF
 # dependencies do not change those of the other tools.
 tool   = "$$($(PURE) $(LESS_GC) $(GO) -C $(or $(2),tools) tool -n $(1))"
 BUF    = $(call tool,buf)
-RUFF   := 0.17.8
+RUFF   := 0.17.9
 MYPY   := 2.5.0
 K8S    := 1.37.0
 PYTHON := $(CACHE)/python/ruff-$(RUFF)-mypy-$(MYPY)-k8s-$(K8S)/bin
@@ -78,7 +78,7 @@ dist: ## build release archives and checksums for PLATFORMS into bin/dist/
 	@GO='$(GO)' ./tools/dist.sh '$(DIST)' '$(PLATFORMS)' $(DISTFLAGS) $(PROGRAMS)
 
 .PHONY: docs
-docs: ## build the manual as a searchable site in bin/site/ (needs Python 3.11 with venv, and npm)
+docs: ## build the manual as a searchable site in bin/site/ (needs Python 3.14 with venv, and npm)
 	@GO='$(GO)' ./tools/site.sh . $(BIN)/site
 	@echo 'To read it at http://127.0.0.1:8000/, run: python3 -m http.server -b 127.0.0.1 -d $(BIN)/site'
 
@@ -158,7 +158,7 @@ lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kuberne
 	./tools/manifest.sh $(PYTHON)/kubernetes-validate examples/shop/deploy/kubernetes.yaml
 
 .PHONY: lint-web
-lint-web: ## the part of lint that checks the web console, the browser tests and the Node example (needs Node.js 20 and npm)
+lint-web: ## the part of lint that checks the web console, the browser tests and the Node example (needs Node.js 26 and npm)
 	@./tools/web.sh >/dev/null
 	.cache/web/node_modules/.bin/tsc -p tools/web
 	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console test/site tools/site/theme plugins/postgres/testdata examples/other-languages/worker.mjs

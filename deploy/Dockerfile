@@ -1,5 +1,5 @@
 # From the repository root: docker build -f deploy/Dockerfile -t longshore .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN GOBIN=/out GOFLAGS=-trimpath make install

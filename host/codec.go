@@ -56,9 +56,8 @@ type Codec interface {
 // [TypeField], and a schema registry's messages. So do the functions [PublishTx], hosttest.JSON and
 // hosttest.Encode, which have no host.
 //
-// Test another JSON implementation with your own types. For example, GOEXPERIMENT=jsonv2 accepts
-// "NaN" and "+1" in a float field with the ",string" option. On Go 1.26,
-// github.com/go-json-experiment/json/v1 treats a json.Number field of encoding/json as a string.
+// Test another JSON implementation with your own types. For example, encoding/json/v2 matches field
+// names in their exact case, and refuses duplicate names.
 func WithCodec(c Codec) Option {
 	at := caller()
 	return Option{name: "WithCodec", location: at, repeatable: true, set: func(o *options) *problem {

@@ -10,7 +10,7 @@ version=${2:+-Dbroker.version=$2}
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/longshore/$1
 jars=$cache/$(cksum <"$pom" | cut -d' ' -f1)${2:+-$2}
 if [ ! -d "$jars" ]; then
-	command -v mvn >/dev/null || { echo "maven is missing: run make needs" >&2; exit 1; }
+	command -v mvn >/dev/null || { echo "mvn not found: install Maven 3.10 or newer" >&2; exit 1; }
 	mkdir -p "$cache"
 	build=$(mktemp -d "$cache/build.XXXXXX")
 	trap 'rm -rf "$build"' EXIT

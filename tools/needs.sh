@@ -5,10 +5,22 @@
 # Zensical and the Python peers. Without apt-get it lists the missing packages and fails.
 # The argument "chaos" adds the programs that drop packets, and "guest" those that build and run a virtual machine.
 set -euo pipefail
-# At least the rust-version of internal/testkit/interop/seastreamer/Cargo.toml.
-rust=1.85
-# The oldest Java that runs Pulsar 4.0.
-java=17
+
+# Debian's packages of these are too old.
+require() { # NAME OLDEST-VERSION COMMAND...
+	local has
+	has=$("${@:3}" 2>&1 | grep -oE '[0-9]+(\.[0-9]+)*' | sed -n 1p) || has=0
+	if [ "$(printf '%s\n' "$2" "$has" | sort -V | sed -n 1p)" != "$2" ]; then
+		echo "the integration tests need $1 $2 or newer: install it, and put $3 on PATH" >&2
+		exit 1
+	fi
+}
+require Java 25 javac --version
+require Maven 3.10 mvn --batch-mode --quiet --version
+require Node.js 26 node --version
+require Python 3.14 python3 --version
+require Rust 1.100 cargo --version
+
 missing=()
 command -v git >/dev/null || missing+=(git)
 command -v curl >/dev/null || missing+=(curl)
@@ -20,16 +32,8 @@ command -v mosquitto_sub >/dev/null || missing+=(mosquitto-clients)
 command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
 PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null || missing+=(pgbouncer)
 { command -v prometheus && command -v promtool; } >/dev/null || missing+=(prometheus)
-command -v python3 >/dev/null || missing+=(python3)
-python3 -c 'import ensurepip' >/dev/null 2>&1 || missing+=(python3-venv)
 command -v cc >/dev/null || missing+=(gcc)
 /usr/bin/python3 -c 'import zmq' >/dev/null 2>&1 || missing+=(python3-zmq)
-has=$(cargo --version 2>/dev/null | cut -d' ' -f2) || has=0
-[ "$(printf '%s\n' "$rust" "$has" | sort -V | head -n1)" = "$rust" ] || missing+=(cargo)
-has=$(java -version 2>&1 | sed -n 's/.* version "\([0-9]*\).*/\1/p') || has=0
-[ "${has:-0}" -ge "$java" ] || missing+=(default-jre-headless)
-command -v javac >/dev/null || missing+=(default-jdk-headless) # for HiveMQ's launcher
-command -v mvn >/dev/null || missing+=(maven)
 # With micromamba, rabbitmq.sh installs a newer version than Debian's.
 command -v micromamba >/dev/null || [ -d /usr/lib/rabbitmq/bin ] || missing+=(rabbitmq-server)
 command -v "${CHROMIUM:-chromium}" google-chrome >/dev/null || missing+=(chromium fonts-dejavu-core)
@@ -49,7 +53,7 @@ fi
 if [ ${#missing[@]} -gt 0 ]; then
 	echo "the integration tests need these Debian packages: ${missing[*]}" >&2
 	if ! command -v apt-get >/dev/null; then
-		echo "apt-get not found: install their equivalents (cargo $rust or newer, Java $java or newer)" >&2
+		echo "apt-get not found: install their equivalents" >&2
 		exit 1
 	fi
 	sudo=()
@@ -72,16 +76,6 @@ if [ ${#missing[@]} -gt 0 ]; then
 		echo 'create_main_cluster = false' | "${sudo[@]}" tee "$setting" >/dev/null
 	fi
 	"${sudo[@]}" apt-get update -qq
-	candidate=$(apt-cache policy cargo | sed -n 's/^  Candidate: //p')
-	if dpkg --compare-versions "$candidate" lt "$rust"; then
-		missing=("${missing[@]/#cargo/cargo-web}")
-	fi
-	# Its versions look like 2:1.17-74.
-	candidate=$(apt-cache policy default-jre-headless | sed -n 's/^  Candidate: .*:1\.\([0-9]*\).*/\1/p')
-	if [ "${candidate:-0}" -lt "$java" ]; then
-		missing=("${missing[@]/#default-jre-headless/openjdk-$java-jre-headless}")
-		missing=("${missing[@]/#default-jdk-headless/openjdk-$java-jdk-headless}")
-	fi
 	echo "installing ${missing[*]}"
 	"${sudo[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 	for service in redis-server mosquitto prometheus postgresql pgbouncer rabbitmq-server; do

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# portable.sh DIR runs the default tier on the newest Go, as a user who is not root, with imitations
-# of macOS. It works in DIR, which every user must be able to reach. Run it through make release-check.
+# portable.sh DIR runs the default tier as a user who is not root, with imitations of macOS.
+# It works in DIR, which every user must be able to reach. Run it through make release-check.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$1
 go=${GO:-go}
-export GOTOOLCHAIN=${NEWEST_GO:-go1.27.3}
 export FREEPORT_UNBOUND=1
 
 # On macOS, TMPDIR has 49 bytes, ends with a slash and is behind a symbolic link.

@@ -16,7 +16,7 @@ mkdir -p "$cache"
 build=
 trap '[ -z "$build" ] || rm -rf "$build"' EXIT
 if [ ! -d "$folder/jars" ]; then
-	command -v mvn >/dev/null || { echo "maven is missing: run make needs" >&2; exit 1; }
+	command -v mvn >/dev/null || { echo "mvn not found: install Maven 3.10 or newer" >&2; exit 1; }
 	build=$(mktemp -d "$cache/build.XXXXXX")
 	echo "fetching Pulsar for the tests: 315 jars, 231 MB, about a minute" >&2
 	start=$SECONDS

@@ -10,7 +10,7 @@ shift
 go=${GO:-go}
 # The oldest widely used and the newest version of each broker, except those that CI runs.
 # docs/reference/tested.md must name each. The part "brokers" stands for all of them.
-brokers='kafka-3.7.2 nats-2.10.29 nats-2.15.4 rabbitmq-3.12.13 pulsar-3.0.7 pulsar-5.0.2 mosquitto-2.0.20 postgres-14 postgres-18'
+brokers='kafka-3.7.2 nats-2.10.29 rabbitmq-3.12.13 pulsar-3.0.7 pulsar-5.0.2 mosquitto-2.0.20 postgres-14 postgres-18'
 all="race portable platforms arm guest simulate volume planted replica move $brokers crash chaos"
 not_installed=77 # the exit status of a part that cannot run on this machine
 
@@ -32,8 +32,7 @@ use_broker() { # NAME VERSION
 		;;
 	nats)
 		export LONGSHORE_NATS=$prefix/nats-server
-		# The newest server may need a newer Go.
-		GOTOOLCHAIN=auto GOBIN=$prefix CGO_ENABLED=0 "$go" install "github.com/nats-io/nats-server/v2@v$2"
+		GOBIN=$prefix CGO_ENABLED=0 "$go" install "github.com/nats-io/nats-server/v2@v$2"
 		;;
 	rabbitmq)
 		export LONGSHORE_RABBITMQ=$prefix
@@ -41,12 +40,7 @@ use_broker() { # NAME VERSION
 		;;
 	pulsar)
 		export LONGSHORE_PULSAR
-		LONGSHORE_PULSAR=$(./tools/jars.sh "pulsarbroker/v${2%%.*}" "$2") || return
-		# Pulsar 5 needs Java 21. Maven ran first, because conda's Java ignores the system's certificates.
-		if [ "${2%%.*}" -ge 5 ]; then
-			PATH=$prefix/bin:$PATH
-			from_conda "$prefix" openjdk=21
-		fi
+		LONGSHORE_PULSAR=$(./tools/jars.sh "pulsarbroker/v${2%%.*}" "$2")
 		;;
 	mosquitto)
 		PATH=$prefix/sbin:$PATH

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/longshore/web/$(cksum <tools/web/package-lock.json | cut -d' ' -f1)
 if [ ! -e "$dir/installed" ]; then
-	command -v npm >/dev/null || { echo "npm not found: install Node.js 20 or newer" >&2; exit 1; }
+	command -v npm >/dev/null || { echo "npm not found: install Node.js 26 or newer" >&2; exit 1; }
 	mkdir -p "$dir"
 	cp tools/web/package.json tools/web/package-lock.json "$dir"
 	(cd "$dir" && npm ci --ignore-scripts --no-audit --no-fund >&2 && touch installed)

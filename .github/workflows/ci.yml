@@ -24,9 +24,10 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true # the tools need a recent patch release
           cache-dependency-path: '**/go.sum'
+      - uses: ./.github/actions/languages
       - uses: mamba-org/setup-micromamba@v3 # for RabbitMQ 4
         if: matrix.servers
       - run: make ${{ matrix.targets }}
@@ -38,7 +39,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
       - run: make demo
       - run: make test
@@ -60,7 +61,7 @@ jobs:
           fetch-depth: 0 # Go derives the version from the tags
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false
       - run: make dist

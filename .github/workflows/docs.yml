@@ -16,9 +16,10 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false
+      - uses: ./.github/actions/languages
       - run: make docs
       - uses: actions/upload-pages-artifact@v5
         with:

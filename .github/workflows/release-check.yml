@@ -16,9 +16,10 @@ jobs:
           fetch-depth: 0 # earlier releases are built from the history
       - uses: actions/setup-go@v7
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false
+      - uses: ./.github/actions/languages
       - uses: mamba-org/setup-micromamba@v3
       # The network partitions need root.
       - run: sudo --preserve-env env "PATH=$PATH" make release-check

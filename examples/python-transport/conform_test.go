@@ -47,7 +47,7 @@ func setUp(t *testing.T) string {
 	}
 	dir := filepath.Join(cache, "longshore-test", "python-"+hex.EncodeToString(key.Sum(nil))[:16])
 	if out, err := exec.CommandContext(t.Context(), "./setup.sh", dir).CombinedOutput(); err != nil {
-		t.Fatalf("setup.sh: %v; it needs Python 3.10 with pip or venv (Debian, Ubuntu: apt-get install python3 python3-venv) and a package index:\n%s",
+		t.Fatalf("setup.sh: %v; it needs Python 3.14 with pip or venv (Debian, Ubuntu: apt-get install python3 python3-venv) and a package index:\n%s",
 			err, out)
 	}
 	return filepath.Join(dir, "longshore-transport-sqlite")

@@ -17,8 +17,8 @@ python=${PYTHON:-python3}
 
 [ -f "$proto/$transport" ] || fail "$proto/$transport is not there; set LONGSHORE_PROTO to the folder of the protocol"
 command -v "$python" >/dev/null || fail "$python is not there; install it (Debian, Ubuntu: apt-get install python3 python3-venv)"
-"$python" -c 'import sys; sys.exit(sys.version_info < (3, 10))' ||
-	fail "$("$python" -V) is too old; install Python 3.10 or newer, or set PYTHON to one"
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 14))' ||
+	fail "$("$python" -V) is too old; install Python 3.14 or newer, or set PYTHON to one"
 "$python" -c 'import sqlite3' || fail "$python has no module sqlite3; install a Python that has it"
 
 mkdir -p "$1"

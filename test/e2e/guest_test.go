@@ -170,7 +170,7 @@ build) install -D -t "$3" programs/* ;;
 esac
 EOF
 chmod +x golang/go
-printf 'FROM debian:13-slim\nCOPY go /usr/local/bin/\n' | docker build -t golang:1.26 -f - golang
+printf 'FROM debian:13-slim\nCOPY go /usr/local/bin/\n' | docker build -t golang:1.27 -f - golang
 `
 
 func TestGuestContainerRunsAgainAfterDockerRestarts(t *testing.T) {

@@ -1,5 +1,5 @@
 # Copy this file to the root of your own module.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -o dist/ . tool

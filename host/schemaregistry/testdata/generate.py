@@ -4,10 +4,10 @@
 import copy
 import struct
 import uuid
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 
-EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)  # noqa: UP017 - for Python 3.10
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 PLAIN = ["boolean", "int", "long", "float", "double", "bytes", "string"]
 LOGICAL = {
     "date": "int",

@@ -57,7 +57,7 @@ func TestGoMod(t *testing.T) {
 	if err := os.Symlink(root, spaced); err != nil {
 		t.Fatal(err)
 	}
-	const head = "module example.com/longshore-transport-x\n\ngo 1.26.0\n"
+	const head = "module example.com/longshore-transport-x\n\ngo 1.27.0\n"
 	const tool = "\ntool github.com/longshore-go/longshore/cmd/longshore\n"
 	const require, replace = "\nrequire github.com/longshore-go/longshore ", "\nreplace github.com/longshore-go/longshore => "
 	for _, tt := range []struct {
