@@ -151,8 +151,8 @@ func TestReadingStopsSteadilyWhileAcksAreDenied(t *testing.T) {
 func TestCredentialsFileLogin(t *testing.T) {
 	t.Parallel()
 	must := func(s string, err error) string { check(t, err); return s }
-	newKey := func(create func() (nkeys.KeyPair, error)) (nkeys.KeyPair, string) {
-		key, err := create()
+	newKey := func(create func(nkeys.Alg) (nkeys.KeyPair, error)) (nkeys.KeyPair, string) {
+		key, err := create(nkeys.AlgEd25519)
 		check(t, err)
 		return key, must(key.PublicKey())
 	}
@@ -208,7 +208,7 @@ func TestCredentialsFileLogin(t *testing.T) {
 func TestNKeyLoginWithTLSFirst(t *testing.T) {
 	t.Parallel()
 	newUser := func() (public, seedFile string) {
-		key, err := nkeys.CreateUser()
+		key, err := nkeys.CreateUser(nkeys.AlgEd25519)
 		check(t, err)
 		public, publicErr := key.PublicKey()
 		seed, seedErr := key.Seed()
