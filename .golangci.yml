@@ -59,9 +59,12 @@ linters:
           list-mode: lax
           allow:
             - github.com/longshore-go/longshore/internal/base/backoff
+            - github.com/longshore-go/longshore/internal/base/filelock
             - github.com/longshore-go/longshore/internal/base/gctune
             - github.com/longshore-go/longshore/internal/base/loglimit
             - github.com/longshore-go/longshore/internal/base/monitor
+            - github.com/longshore-go/longshore/internal/base/osfile
+            - github.com/longshore-go/longshore/internal/base/syserr
             - github.com/longshore-go/longshore/internal/client/deadpeer
             - github.com/longshore-go/longshore/internal/client/pgclient
             - github.com/longshore-go/longshore/internal/text/redact

@@ -33,6 +33,8 @@ type Host struct {
 	abort     context.CancelFunc
 	run       atomic.Pointer[run] // set after startup, and cleared when Run returns
 
+	signalTimeout atomic.Int64 // a time.Duration; see shutdownTimeout
+
 	state      State // reported by Health
 	since      time.Time
 	reason     string

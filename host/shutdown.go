@@ -11,8 +11,8 @@ import (
 )
 
 func (r *run) drainLimitAttr() any {
-	if r.opts.drainLimit > 0 {
-		return r.opts.drainLimit
+	if limit := r.host.shutdownTimeout(); limit > 0 {
+		return limit
 	}
 	return "none"
 }
@@ -99,8 +99,8 @@ func (r *run) losses() map[core.Destination]uint64 {
 
 // drainContext returns a context that ends at the drain limit or on Abort.
 func (r *run) drainContext() (context.Context, context.CancelFunc) {
-	if r.opts.drainLimit > 0 {
-		return context.WithTimeout(r.host.abortCtx, r.opts.drainLimit)
+	if limit := r.host.shutdownTimeout(); limit > 0 {
+		return context.WithTimeout(r.host.abortCtx, limit)
 	}
 	return context.WithCancel(r.host.abortCtx)
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/stopsignal"
 	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
@@ -33,16 +34,16 @@ const duplicateSignalWindow = 50 * time.Millisecond
 // aborts, because a closing terminal or systemd may send it after another signal.
 // SIGPIPE is also caught, so a closed log pipe does not kill the service.
 //
+// On Windows, Ctrl-C is SIGINT. A closing console is SIGTERM, which never aborts, and which limits
+// the shutdown timeout to 3 s.
+//
 // RunUntilSignal does not work in a testing/synctest bubble. In tests, use
 // [Host.Run] or package hosttest.
 func RunUntilSignal(ctx context.Context, h *Host, signals ...os.Signal) error {
 	h.mustExist("RunUntilSignal") // panic in the caller's goroutine, not in Run's
 	signals = slices.DeleteFunc(slices.Clone(signals), func(s os.Signal) bool { return s == nil })
 	if len(signals) == 0 {
-		signals = []os.Signal{os.Interrupt, syscall.SIGTERM}
-		if !signal.Ignored(syscall.SIGHUP) {
-			signals = append(signals, syscall.SIGHUP)
-		}
+		signals = stopsignal.All()
 	}
 	pipe := make(chan os.Signal, 1) // never read; registering it keeps SIGPIPE from killing the process
 	signal.Notify(pipe, syscall.SIGPIPE)
@@ -67,6 +68,7 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 		return err
 	case first = <-caught:
 		log.Info("shutting down; send the signal again to abort", "signal", first.String())
+		h.signalTimeout.Store(int64(stopsignal.Timeout(first)))
 		stop()
 		since = time.Now() // read the time after logging, which may be slow
 	}
@@ -79,11 +81,20 @@ func (h *Host) runUntil(ctx context.Context, caught <-chan os.Signal) error {
 			}
 			return err
 		case s := <-caught:
-			if s != syscall.SIGHUP && (s != first || time.Since(since) > duplicateSignalWindow) {
+			if !stopsignal.IsHangup(s) && (s != first || time.Since(since) > duplicateSignalWindow) {
 				return h.abortOnSignal(s, ran)
 			}
 		}
 	}
+}
+
+// shutdownTimeout returns the limit of WithDrainLimit, or the shorter one that a signal has set. It is 0 for none.
+func (h *Host) shutdownTimeout() time.Duration {
+	chosen, forced := h.options.drainLimit, time.Duration(h.signalTimeout.Load())
+	if forced > 0 && (chosen <= 0 || forced < chosen) {
+		return forced
+	}
+	return chosen
 }
 
 func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
@@ -130,7 +141,7 @@ func (l appLifecycle) Phase() (hostlink.Phase, <-chan struct{}) {
 }
 
 func (l appLifecycle) BeginShutdown() (ctx context.Context, cancel context.CancelFunc) {
-	if limit := l.options.drainLimit; limit > 0 {
+	if limit := l.shutdownTimeout(); limit > 0 {
 		ctx, cancel = l.Grace(limit)
 	} else {
 		ctx, cancel = context.WithCancel(l.aborted)

@@ -14,14 +14,15 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -36,7 +37,7 @@ import (
 //
 // When run from a shell, --describe prints the transport's description as JSON, and
 // --listen prints an address that hosts can attach to for debugging. Otherwise the
-// plugin prints its usage and exits with status 1.
+// plugin prints its usage and exits with status 1. Windows does not support --listen.
 //
 // # Caveats
 //
@@ -67,7 +68,7 @@ func Serve(t Transport) {
 	select {} // block until exitWithHost ends the process
 }
 
-// keepTimerPending limits a stall of the Go 1.26 runtime to one second. If a goroutine enters a
+// keepTimerPending limits a stall of the Go runtime to one second. If a goroutine enters a
 // blocking system call just as the collector stops the world, the whole process freezes until the
 // next timer is due, or for a minute if there is none. The read in exitWithHost is such a call.
 func keepTimerPending() { time.AfterFunc(time.Second, keepTimerPending) }
@@ -75,7 +76,7 @@ func keepTimerPending() { time.AfterFunc(time.Second, keepTimerPending) }
 // hostSignals returns the signals that a terminal or service manager sends to both host
 // and plugin. The plugin must survive them, because the host still needs it to drain.
 func hostSignals() []os.Signal {
-	return []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGPIPE}
+	return []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE}
 }
 
 // pluginProcess is the state of a plugin that a host started.
@@ -101,26 +102,17 @@ func newPlugin(t Transport) *pluginProcess {
 	level := new(slog.LevelVar)
 	p.log = newLogger(p.stderr, level)
 	options := serverOptions{Logger: p.log, Level: level}
+	if err := childproc.BindChildren(); err != nil {
+		p.log.Warn("programs that this plugin starts may outlive it", "error", err)
+	}
 	if os.Getenv(handshake.EnvStdio) == "1" {
-		options.Stdio = inheritedStdio(p.log)
+		var err error
+		if options.Stdio, err = inheritedStdio(); err != nil {
+			p.log.Error("use the host's standard input and output", "error", err)
+		}
 	}
 	p.server = newServer(t, options)
 	return p
-}
-
-// inheritedStdio takes ownership of the descriptors that the host passed. If they are
-// unusable, it logs an error and returns nil.
-func inheritedStdio(log *slog.Logger) *Stdio {
-	// Close these on exec. Otherwise child processes would keep the pipes open after
-	// the plugin closes them.
-	unix.CloseOnExec(handshake.StdinFD)
-	unix.CloseOnExec(handshake.StdoutFD)
-	s, err := newStdio(handshake.StdinFD, handshake.StdoutFD)
-	if err != nil {
-		log.Error("use the host's standard input and output", "error", err)
-		return nil
-	}
-	return s
 }
 
 // serve runs go-plugin's gRPC server until it stops.
@@ -176,9 +168,10 @@ func (h describeHook) Describe(ctx context.Context, r *transportpb.DescribeReque
 // That is safe once the handshake has been written there.
 func (p *pluginProcess) redirectOutput() {
 	p.redirectOnce.Do(func() {
-		if err := unix.Dup2(int(p.stderr.Fd()), int(p.stdout.Fd())); err != nil {
+		stdout, err := redirect(p.stdout, p.stderr)
+		if err != nil {
 			p.log.Warn("redirect standard output", "error", err)
 		}
-		os.Stdout, os.Stderr = p.stdout, p.stderr
+		os.Stdout, os.Stderr = stdout, p.stderr
 	})
 }

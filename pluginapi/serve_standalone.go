@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 
@@ -88,6 +89,9 @@ func printSpec(w io.Writer, t Transport) error {
 // so the plugin can pause at a breakpoint. Settings.Stdio uses the plugin's own
 // standard input and output instead of the host's.
 func listen(t Transport, args []string) error {
+	if runtime.GOOS == "windows" {
+		return errors.New("--listen needs a Unix socket, which longshore does not use on Windows; debug the transport with host.Plugin.InProcess")
+	}
 	d, err := describe(slog.New(slog.DiscardHandler), t)
 	if err != nil {
 		return fmt.Errorf("describe transport: %w", err)

@@ -6,11 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"runtime"
-
-	"golang.org/x/sys/unix"
 )
 
 // Stdio gives access to the host's standard input and output. Only one endpoint can
@@ -34,15 +30,10 @@ func NewStdio(in, out *os.File) (*Stdio, error) {
 	}
 	w, err := duplicate(out)
 	if err != nil {
-		_ = unix.Close(r)
+		_ = r.close()
 		return nil, fmt.Errorf("duplicate standard output: %w", err)
 	}
-	s, err := newStdio(r, w)
-	if err != nil {
-		_ = unix.Close(r)
-		_ = unix.Close(w)
-	}
-	return s, err
+	return newStdio(r, w), nil
 }
 
 // Close closes both descriptors. A blocked Read or Write returns os.ErrClosed.
@@ -52,7 +43,7 @@ func (s *Stdio) Close() error {
 
 // StdioReader reads the host's standard input. One goroutine may read at a
 // time; Close may be called from any.
-type StdioReader struct{ p *pollFD }
+type StdioReader struct{ p *stdStream }
 
 // Read waits for at least one byte and reads the available data into p. It returns
 // io.EOF at the end of the input, ctx.Err() if ctx is done first, and os.ErrClosed
@@ -61,22 +52,7 @@ func (r *StdioReader) Read(ctx context.Context, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, ctx.Err()
 	}
-	r.p.inUse.Lock()
-	defer r.p.inUse.Unlock()
-	for {
-		if err := r.p.wait(ctx, unix.POLLIN); err != nil {
-			return 0, err
-		}
-		switch n, err := unix.Read(r.p.fd, p); {
-		case shouldRetry(err): // interrupted, or another process read the data first; wait again
-		case err != nil:
-			return 0, fmt.Errorf("read standard input: %w", err)
-		case n == 0:
-			return 0, io.EOF
-		default:
-			return n, nil
-		}
-	}
+	return r.p.read(ctx, p)
 }
 
 // Close closes the reader's descriptor. It may be called twice.
@@ -84,75 +60,18 @@ func (r *StdioReader) Close() error { return r.p.close() }
 
 // StdioWriter writes to the host's standard output. One goroutine may write at
 // a time; Close may be called from any.
-type StdioWriter struct{ p *pollFD }
-
-// pipeBufSize returns PIPE_BUF, the number of bytes that a writable pipe accepts
-// without blocking. A larger write could block and could not be canceled.
-func pipeBufSize() int {
-	if runtime.GOOS == "linux" {
-		return 4096
-	}
-	return 512
-}
+type StdioWriter struct{ p *stdStream }
 
 // Write blocks until all of p is written and returns the number of bytes written.
 // It returns ctx.Err() if ctx is done first, os.ErrClosed after Close, and an error
 // matching syscall.EPIPE if the reader has exited.
 func (w *StdioWriter) Write(ctx context.Context, p []byte) (int, error) {
-	w.p.inUse.Lock()
-	defer w.p.inUse.Unlock()
-	done := 0
-	for done < len(p) {
-		if err := w.p.wait(ctx, unix.POLLOUT); err != nil {
-			return done, err
-		}
-		n, err := unix.Write(w.p.fd, p[done:min(len(p), done+pipeBufSize())])
-		if n > 0 {
-			done += n
-		}
-		if err != nil && !shouldRetry(err) {
-			return done, fmt.Errorf("write standard output: %w", err)
-		}
-	}
-	return done, nil
+	return w.p.write(ctx, p)
 }
 
 // Close closes the writer's descriptor. It may be called twice.
 func (w *StdioWriter) Close() error { return w.p.close() }
 
-// shouldRetry reports whether a system call was interrupted, or would have blocked on a
-// non-blocking descriptor.
-func shouldRetry(err error) bool {
-	return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR)
-}
-
-// newStdio takes ownership of both descriptors if it succeeds.
-func newStdio(in, out int) (*Stdio, error) {
-	r, err := newPollFD(in)
-	if err != nil {
-		return nil, err
-	}
-	w, err := newPollFD(out)
-	if err != nil {
-		r.waker.close()
-		return nil, err
-	}
-	return &Stdio{In: &StdioReader{p: r}, Out: &StdioWriter{p: w}}, nil
-}
-
-// duplicate duplicates f's descriptor. It avoids File.Fd, which would clear O_NONBLOCK
-// for every process that shares the file.
-func duplicate(f *os.File) (int, error) {
-	c, err := f.SyscallConn()
-	if err != nil {
-		return -1, err
-	}
-	fd := -1
-	var dupErr error
-	if err := c.Control(func(raw uintptr) {
-		fd, dupErr = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, 0)
-	}); err != nil {
-		return -1, err
-	}
-	return fd, dupErr
+func newStdio(in, out *stdStream) *Stdio {
+	return &Stdio{In: &StdioReader{p: in}, Out: &StdioWriter{p: out}}
 }

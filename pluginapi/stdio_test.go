@@ -42,17 +42,18 @@ func rawPipe(t *testing.T, nonblock bool) (r, w int) {
 // stdioOn returns a Stdio on duplicates of the descriptors, as NewStdio does for files.
 func stdioOn(t *testing.T, in, out int) *Stdio {
 	t.Helper()
-	dup := func(fd int) int {
+	dup := func(fd int) *stdStream {
 		d, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return d
+		stream, err := newStdStream(d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stream
 	}
-	s, err := newStdio(dup(in), dup(out))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newStdio(dup(in), dup(out))
 	t.Cleanup(func() { _ = s.Close() })
 	return s
 }

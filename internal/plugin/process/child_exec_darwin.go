@@ -27,7 +27,7 @@ func isNoexecMount(path string) bool {
 
 // execPath returns the path to execute. macOS cannot execute a descriptor, so execPath
 // checks that the path still refers to the verified file.
-func (p *program) execPath() (path string, err error) {
+func (p *program) execPath(int) (path string, err error) {
 	if p.file == nil {
 		return p.path, nil
 	}

@@ -34,12 +34,12 @@ func isNoexecMount(path string) bool {
 }
 
 // execPath returns the path to execute. A file with a verified checksum is executed
-// through its descriptor, so replacing the file after the check has no effect.
-func (p *program) execPath() (path string, err error) {
+// through its descriptor fd, so replacing the file after the check has no effect.
+func (p *program) execPath(fd int) (path string, err error) {
 	if p.file == nil {
 		return p.path, nil
 	}
-	return fmt.Sprintf("/proc/self/fd/%d", p.fd), nil
+	return fmt.Sprintf("/proc/self/fd/%d", fd), nil
 }
 
 // ownExecutable returns a path that leads to the running program, even after its file was replaced or deleted.

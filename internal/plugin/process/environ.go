@@ -15,12 +15,12 @@ import (
 // user, locale, trusted certificates and Go runtime limits. Others, especially proxies
 // and credentials, must be listed in Options.Env.
 func allowedEnv() []string {
-	return []string{
+	return append(systemEnv(),
 		"PATH", "HOME", "USER", "LOGNAME", "TMPDIR",
 		"LANG", "LANGUAGE", "LC_ALL", "LC_CTYPE", "LC_MESSAGES", "LC_TIME", "LC_NUMERIC", "LC_COLLATE",
 		"TZ", "SSL_CERT_FILE", "SSL_CERT_DIR",
 		"GOMEMLIMIT", "GOMAXPROCS", "GODEBUG",
-	}
+	)
 }
 
 // Inherited returns the names of the host's environment variables that a plugin inherits. The parameter
@@ -63,10 +63,10 @@ func matchEnv(patterns ...string) []string {
 	var names []string
 	entries := os.Environ()
 	for _, pattern := range patterns {
-		prefix, isPrefix := strings.CutSuffix(pattern, "*")
+		prefix, isPrefix := strings.CutSuffix(envKey(pattern), "*")
 		for _, entry := range entries {
 			name, _, _ := strings.Cut(entry, "=")
-			if name == pattern || isPrefix && prefix != "" && strings.HasPrefix(name, prefix) {
+			if key := envKey(name); key == envKey(pattern) || isPrefix && prefix != "" && strings.HasPrefix(key, prefix) {
 				names = append(names, name)
 			}
 		}
@@ -89,6 +89,7 @@ func environ(extraNames, startupEnv []string, runDir string, stdio bool) []strin
 		env = append(env, name+"="+os.Getenv(name))
 	}
 	env = append(env, startupEnv...)
+	env = append(env, listenEnv()...)
 	env = append(env, handshake.EnvRunDir+"="+runDir)
 	if stdio {
 		env = append(env, handshake.EnvStdio+"=1")
@@ -100,8 +101,8 @@ func environ(extraNames, startupEnv []string, runDir string, stdio bool) []strin
 	var unique []string
 	for _, entry := range slices.Backward(env) {
 		name, _, _ := strings.Cut(entry, "=")
-		if !seen[name] {
-			seen[name] = true
+		if key := envKey(name); !seen[key] {
+			seen[key] = true
 			unique = append(unique, entry)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
@@ -24,7 +23,7 @@ const linkedFix = "link the transports first thing in main, because earlier code
 // RequestedTransport returns the transport that this process should serve, going by its name or else its environment.
 func RequestedTransport() (name string, ok bool) {
 	if len(os.Args) > 0 {
-		if name, ok := strings.CutPrefix(filepath.Base(os.Args[0]), handshake.FilePrefix); ok {
+		if name, ok := handshake.TransportName(filepath.Base(os.Args[0])); ok {
 			return name, true
 		}
 	}
@@ -35,7 +34,7 @@ func RequestedTransport() (name string, ok bool) {
 // BecomeLinked prepares this process to serve a linked transport. Programs that it starts afterwards are not
 // taken for plugins.
 func BecomeLinked(name string) {
-	_ = os.Unsetenv(envLinked) // cannot fail on Unix
+	_ = os.Unsetenv(envLinked) // the variable has a valid name
 	showName(handshake.FilePrefix + name)
 }
 

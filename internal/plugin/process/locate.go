@@ -98,8 +98,7 @@ func countDirs(n int) string {
 
 // Fix tells the user how to install the plugin.
 func (e *LocateError) Fix() string {
-	file := handshake.FilePrefix + e.Name
-	pkg, source := "MODULE/"+file, "MODULE|PATH"
+	pkg, source := "MODULE/"+handshake.FilePrefix+e.Name, "MODULE|PATH"
 	if dir, ok := Bundled(e.Name); ok {
 		pkg, source = Module+"/"+dir, e.Name
 	}
@@ -112,7 +111,7 @@ func (e *LocateError) Fix() string {
 	if e.onlyLocked {
 		return "it is installed only for locked services, as by plugin sync; use a service with its lock file, or run: " + install
 	}
-	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", file, install)
+	fix := fmt.Sprintf("put %s in one of these directories, or run: %s", handshake.FileName(e.Name), install)
 	if len(e.Installed) > 0 {
 		fix = fmt.Sprintf("use an installed transport (%s), or %s", strings.Join(e.Installed, ", "), fix)
 	}
@@ -131,13 +130,13 @@ func Bundled(name string) (dir string, ok bool) {
 }
 
 // DataDir returns the directory of the user's installed plugins, or "" if neither
-// XDG_DATA_HOME nor HOME is set.
+// XDG_DATA_HOME nor HOME is set. On Windows, LOCALAPPDATA replaces HOME.
 func DataDir() string {
 	if data := os.Getenv("XDG_DATA_HOME"); data != "" {
 		return filepath.Join(data, "longshore", "plugins")
 	}
-	if home := os.Getenv("HOME"); home != "" {
-		return filepath.Join(home, ".local", "share", "longshore", "plugins")
+	if home := os.Getenv(homeVariable); home != "" {
+		return filepath.Join(userDataDir(home), "longshore", "plugins")
 	}
 	return ""
 }
@@ -163,7 +162,7 @@ func Locate(name, path string) (string, error) {
 			Fix:    "use lower-case letters, digits, - and _",
 		}
 	}
-	file := handshake.FilePrefix + name
+	file := handshake.FileName(name)
 	if path != "" {
 		return checkExplicitPath(name, file, path)
 	}
@@ -205,14 +204,15 @@ func checkExplicitPath(name, file, path string) (string, error) {
 			Reason: "cannot determine the working directory", Fix: "give an absolute path",
 		}
 	}
-	if filepath.Base(abs) != file {
+	// The suffix is optional, so that one service file works on every system.
+	if found, ok := handshake.TransportName(filepath.Base(abs)); !ok || found != name {
 		return "", &StartError{
 			Name: name, Path: abs, Stage: StageLocate,
 			Reason: fmt.Sprintf("the file must be named %s", file),
 			Fix:    "rename it, or make a symbolic link of that name",
 		}
 	}
-	return abs, nil
+	return filepath.Join(filepath.Dir(abs), file), nil
 }
 
 // SearchDirs returns the directories to search for plugins, in order.
@@ -237,7 +237,7 @@ func SearchDirs() []SearchDir {
 		add("beside the executable", filepath.Dir(executable), "")
 	}
 
-	add("XDG_DATA_HOME", DataDir(), "neither it nor HOME is set")
+	add("XDG_DATA_HOME", DataDir(), "neither it nor "+homeVariable+" is set")
 
 	// Skip empty and relative entries. They refer to the working directory, which may
 	// hold untrusted files.
@@ -278,9 +278,9 @@ func List() []Installed {
 			continue // skip a missing or unreadable directory
 		}
 		for _, e := range entries {
-			name, ok := strings.CutPrefix(e.Name(), handshake.FilePrefix)
+			name, ok := handshake.TransportName(e.Name())
 			path := filepath.Join(f.Path, e.Name())
-			if !ok || !ValidName(name) || checkExecutable(path) != nil {
+			if !ok || !ValidName(name) || e.Name() != handshake.FileName(name) || checkExecutable(path) != nil {
 				continue
 			}
 			found = append(found, Installed{Name: name, Path: path, Origin: f.Origin, Hidden: seen[name]})

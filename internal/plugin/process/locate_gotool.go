@@ -26,7 +26,7 @@ var goBuildPath = regexp.MustCompile(`/(go-build\d+/b\d+(/exe)?|[0-9a-f]{64}-d)/
 // code from its working directory.
 func builtByGoCommand() bool {
 	path, err := os.Executable()
-	return err == nil && goBuildPath.MatchString(path)
+	return err == nil && goBuildPath.MatchString(filepath.ToSlash(path))
 }
 
 // findGoTool returns the package of a transport that the nearest go.mod lists as a

@@ -21,7 +21,7 @@ func VersionPath(dir, name, checksum string) string {
 		return ""
 	}
 	digits := strings.ToLower(strings.TrimPrefix(checksum, checksumPrefix))
-	return filepath.Join(dir, VersionsDir, name, digits, handshake.FilePrefix+name)
+	return filepath.Join(dir, VersionsDir, name, digits, handshake.FileName(name))
 }
 
 // hasStoredBuild reports whether VersionsDir has any build of a plugin.
@@ -51,7 +51,7 @@ func openBuild(name, checksum string) *program {
 	var paths []string
 	for _, dir := range SearchDirs() {
 		if dir.Path != "" {
-			paths = append(paths, filepath.Join(dir.Path, handshake.FilePrefix+name))
+			paths = append(paths, filepath.Join(dir.Path, handshake.FileName(name)))
 		}
 	}
 	for _, path := range append(paths, VersionPath(DataDir(), name, checksum)) {

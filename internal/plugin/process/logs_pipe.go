@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/sys/unix"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // maxLineBytes is the length at which a line is split. For comparison, a handshake with
@@ -76,14 +76,8 @@ func (p *pipeReader) Read(b []byte) (int, error) {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, err
 	}
-	conn, err := p.f.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	var readErr error
-	// This read cannot block, because os.Pipe descriptors are non-blocking.
-	err = conn.Control(func(fd uintptr) { n, readErr = unix.Read(int(fd), b) })
-	if err = errors.Join(err, readErr); err != nil || n == 0 || p.drained >= maxPipeBytes {
+	n = childproc.ReadBuffered(p.f, b)
+	if n == 0 || p.drained >= maxPipeBytes {
 		return 0, io.EOF
 	}
 	p.drained += n

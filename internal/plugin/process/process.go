@@ -37,7 +37,7 @@ type Options struct {
 	Linked   bool     // the host's own executable serves the transport; Path and Lock do not apply
 	Checksum string   // "sha256:hex" of the file; optional
 	Env      []string // host environment variables to pass on, in addition to the allow-list
-	Stdio    *Stdio   // if set, passed to the plugin as descriptors 3 and 4
+	Stdio    *Stdio   // if set, the plugin inherits these files
 	Endpoint string   // the endpoint's name, for logs and errors
 	Host     string   // the host's name and version, for the plugin's log
 

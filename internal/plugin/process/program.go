@@ -3,7 +3,6 @@
 package process
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -11,8 +10,6 @@ import (
 	"io"
 	"os"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // startProblem is the reason for a startup failure, with its fix. Options.startError
@@ -28,7 +25,6 @@ type program struct {
 	path     string
 	linkedAs string   // the child's name, if the executable is the host's own
 	file     *os.File // nil unless the checksum was verified
-	fd       int      // duplicate of file, at minSpareFD or above
 }
 
 // checksumPrefix names the hash algorithm, so that others can be added.
@@ -43,7 +39,7 @@ func openProgram(path, checksum string) (*program, *startProblem) {
 		return nil, problem
 	}
 	if checksum == "" {
-		return &program{path: path, fd: -1}, nil
+		return &program{path: path}, nil
 	}
 	if !ValidChecksum(checksum) {
 		return nil, &startProblem{
@@ -70,12 +66,7 @@ func openProgram(path, checksum string) (*program, *startProblem) {
 			fix:    "install the release that the checksum belongs to, or correct the checksum", err: errChecksum,
 		}
 	}
-	p := &program{path: path, file: file}
-	if p.fd, err = dupToSpareFD(file); err != nil {
-		p.close()
-		return nil, &startProblem{reason: "cannot duplicate the file descriptor: " + errorText(err), err: err}
-	}
-	return p, nil
+	return &program{path: path, file: file}, nil
 }
 
 // ValidChecksum reports whether checksum has the format of Options.Checksum.
@@ -103,31 +94,10 @@ func checksumOf(r io.Reader) (string, error) {
 	return checksumPrefix + hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// minSpareFD is the lowest descriptor number used for temporary duplicates. It is well
-// above descriptors 0 to 4, which a plugin receives.
-const minSpareFD = 16
-
-// dupToSpareFD duplicates f to a high descriptor, so that setting up the child's
-// descriptors cannot overwrite it before exec.
-func dupToSpareFD(f *os.File) (int, error) {
-	return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, minSpareFD)
-}
-
 func (p *program) close() {
 	if p.file != nil {
 		_ = p.file.Close()
 	}
-	if p.fd >= minSpareFD {
-		_ = unix.Close(p.fd)
-	}
-	p.fd = -1
-}
-
-// isScript reports whether the file starts with #!.
-func (p *program) isScript() bool {
-	head := make([]byte, 2)
-	n, _ := p.file.ReadAt(head, 0)
-	return bytes.Equal(head[:n], []byte("#!"))
 }
 
 // checkExecutable looks for reasons why a file cannot be executed, without running it.
@@ -143,19 +113,8 @@ func checkExecutable(path string) *startProblem {
 		return &startProblem{reason: "the path is a directory", fix: "give the path of the plugin's binary"}
 	case !info.Mode().IsRegular():
 		return &startProblem{reason: "the path is not a regular file but " + fileKind(info.Mode()), fix: "give the path of the plugin's binary"}
-	case info.Mode()&0o111 == 0:
-		return &startProblem{
-			reason: fmt.Sprintf("the file is not executable (mode %04o)", info.Mode().Perm()),
-			fix:    "run chmod +x on it",
-		}
 	}
-	if err := unix.Access(path, unix.X_OK); errors.Is(err, unix.EACCES) && !isNoexecMount(path) {
-		return &startProblem{
-			reason: fmt.Sprintf("the current user may not execute the file (mode %04o)", info.Mode().Perm()),
-			fix:    "change its owner or mode", err: err,
-		}
-	}
-	return nil
+	return checkPermission(path, info.Mode())
 }
 
 func fileKind(m os.FileMode) string {

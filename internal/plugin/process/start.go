@@ -37,7 +37,7 @@ func Start(ctx context.Context, generation uint64, o Options) (*Process, error) 
 	if err != nil {
 		return nil, o.startError(program.path, StageDirectory, &startProblem{
 			reason: "no usable directory for the plugin's socket: " + err.Error(), err: err,
-			fix: "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path",
+			fix: runDirFix,
 		})
 	}
 	r := &procRunner{program: program, dir: dir, options: o, handshake: newHandshakePipe(), stage: StageExec}

@@ -21,10 +21,6 @@ import (
 )
 
 // newClient creates a go-plugin client. Each client can start only one process.
-//
-// Mutual TLS is off, because the runner accepts only a socket in a directory that is
-// private to this user. TLS would cost a quarter of the throughput and 20 ms per
-// startup.
 func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 	return plugin.NewClient(&plugin.ClientConfig{
 		HandshakeConfig: plugin.HandshakeConfig{
@@ -36,6 +32,7 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
 		RunnerFunc:       r.runnerFunc,
 		SkipHostEnv:      true,
+		AutoMTLS:         mutualTLS,
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: r.dir.path},
 		// spawnedBackend.start enforces the real timeout, so this one must expire
 		// later.

@@ -7,43 +7,46 @@ import (
 	"debug/elf"
 	"debug/macho"
 	"debug/pe"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
 	"strings"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
+
+// maxPath is the length of the longest path on Linux.
+const maxPath = 4096
 
 func diagnoseExec(path string, err error) *startProblem {
 	f := &startProblem{err: err}
 	switch {
-	case errors.Is(err, unix.ENOEXEC), errors.Is(err, badArchitecture):
+	case syserr.Is(err, syscall.ENOEXEC, badArchitecture):
 		f.reason, f.fix = diagnoseFormat(path)
-	case errors.Is(err, unix.EACCES) && isNoexecMount(path):
+	case syserr.Is(err, syscall.EACCES) && isNoexecMount(path):
 		f.reason = "the file system is mounted noexec"
 		f.fix = "install it elsewhere, or mount that file system without noexec"
-	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
+	case syserr.Is(err, syscall.EACCES, syscall.EPERM):
 		f.reason = "permission to execute the file was denied"
 		f.fix = "check the file's permissions and the system's security policy"
-	case errors.Is(err, unix.ENOENT) && checkExecutable(path) == nil:
+	case syserr.Is(err, syscall.ENOENT) && checkExecutable(path) == nil:
 		f.reason = fmt.Sprintf("interpreter %s does not exist", interpreter(path))
 		f.fix = "install the interpreter, or a plugin that is built for this system"
-	case errors.Is(err, unix.ENOENT):
+	case syserr.Is(err, syscall.ENOENT):
 		f.reason = "the file was removed during startup"
 		f.fix = "reinstall the plugin and retry"
-	case errors.Is(err, unix.ETXTBSY):
+	case syserr.Is(err, syscall.ETXTBSY):
 		f.reason = "the file is still being written"
 		f.fix = "retry when the installation has finished"
-	case errors.Is(err, unix.E2BIG):
+	case syserr.Is(err, syscall.E2BIG):
 		f.reason = "the environment is too large"
 		f.fix = "pass fewer environment variables to the plugin"
-	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOMEM):
+	case syserr.Is(err, syscall.EAGAIN, syscall.ENOMEM):
 		f.reason = "cannot create a process: " + err.Error()
 		f.fix = "raise the limits on processes and memory"
-	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
+	case syserr.Is(err, syscall.EMFILE, syscall.ENFILE):
 		f.reason = "too many open files"
 		f.fix = "raise the limit on open files"
 	default:
@@ -71,12 +74,12 @@ func diagnoseFormat(path string) (reason, fix string) {
 	}
 	if f, err := pe.Open(path); err == nil {
 		defer func() { _ = f.Close() }()
-		return fmt.Sprintf("the file is a Windows binary, but this system is %s", platform), rebuild
+		return fmt.Sprintf("the file is a Windows binary that cannot run on this system, which is %s", platform), rebuild
 	}
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return "the file is empty", "reinstall the plugin"
 	}
-	return "the file is neither a binary nor a script with a #! line", "give the path of the plugin's binary"
+	return "the file is " + notAProgram, "give the path of the plugin's binary"
 }
 
 // interpreter returns the interpreter of a script, or the loader of a dynamically
@@ -89,7 +92,7 @@ func interpreter(path string) string {
 			if p.Type != elf.PT_INTERP {
 				continue
 			}
-			name, err := io.ReadAll(io.LimitReader(p.Open(), unix.PathMax))
+			name, err := io.ReadAll(io.LimitReader(p.Open(), maxPath))
 			if err == nil {
 				return strings.TrimRight(string(name), "\x00")
 			}
@@ -101,7 +104,7 @@ func interpreter(path string) string {
 		return unknown
 	}
 	defer func() { _ = f.Close() }()
-	line, _ := bufio.NewReader(io.LimitReader(f, unix.PathMax)).ReadString('\n')
+	line, _ := bufio.NewReader(io.LimitReader(f, maxPath)).ReadString('\n')
 	line, ok := strings.CutPrefix(line, "#!")
 	if fields := strings.Fields(line); ok && len(fields) > 0 {
 		return fields[0]

@@ -19,6 +19,7 @@ type handshakeLine struct {
 	core, version    int
 	network, address string
 	protocol         string
+	certificate      string
 }
 
 // parseHandshake parses a handshake line. ok is false for any other line.
@@ -41,6 +42,9 @@ func parseHandshake(line []byte) (h handshakeLine, ok bool) {
 	if len(parts) > 4 {
 		h.protocol = parts[4]
 	}
+	if len(parts) > 5 {
+		h.certificate = parts[5]
+	}
 	return h, true
 }
 
@@ -62,11 +66,6 @@ func (h handshakeLine) check() *startProblem {
 			reason: fmt.Sprintf("the plugin uses protocol %q, not grpc", h.protocol),
 			fix:    "install a plugin that is built for longshore",
 		}
-	case h.network != "unix":
-		return &startProblem{
-			reason: fmt.Sprintf("the plugin listens on %s, not on a unix socket in its private directory", h.network),
-			fix:    "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR",
-		}
 	}
-	return nil
+	return h.checkNetwork()
 }

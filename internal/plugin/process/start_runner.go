@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -49,6 +50,21 @@ type procRunner struct {
 }
 
 var _ runner.Runner = (*procRunner)(nil)
+
+// pipes holds the host's ends of a child's stdin, stdout and stderr.
+type pipes struct {
+	stdin  *os.File // closing it tells the plugin to exit
+	stdout *os.File
+	stderr *os.File
+}
+
+func (p *pipes) close() {
+	for _, f := range []*os.File{p.stdin, p.stdout, p.stderr} {
+		if f != nil {
+			_ = f.Close()
+		}
+	}
+}
 
 // runnerFunc implements go-plugin's RunnerFunc. It uses only the environment of cmd.
 // go-plugin's temporary directory is inside r.dir, so it needs no separate cleanup.
@@ -143,18 +159,14 @@ func (r *procRunner) handleStdout(line []byte) {
 	r.handshake.send(append(append([]byte{}, line...), '\n'))
 }
 
-// PluginToHost rejects a socket outside the run directory, because that directory's
-// permissions are the connection's only protection.
+// PluginToHost rejects an address that other users or machines could reach.
 func (r *procRunner) PluginToHost(network, address string) (string, string, error) {
 	if err := r.dir.checkSocket(address); err != nil {
 		err = fmt.Errorf("invalid plugin address: %w", err)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.stage = StageHandshake
-		r.failure = &startProblem{
-			reason: err.Error(), err: err,
-			fix: "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR",
-		}
+		r.failure = &startProblem{reason: err.Error(), err: err, fix: addressFix}
 		return "", "", err
 	}
 	return network, address, nil

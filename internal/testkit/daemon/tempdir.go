@@ -3,12 +3,12 @@
 package daemon
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // tempDir creates a server directory whose name includes this process's id. It also
@@ -32,4 +32,4 @@ func ownerPID(dir string) (p pid) {
 }
 
 // hasExited reports whether the process is known and no longer exists.
-func (p pid) hasExited() bool { return p > 0 && errors.Is(syscall.Kill(int(p), 0), syscall.ESRCH) }
+func (p pid) hasExited() bool { return p > 0 && programtest.Gone(int(p)) }

@@ -76,7 +76,12 @@ func (c *Client) Signal(s syscall.Signal) error {
 	if c.pid <= 1 || c.pid == os.Getpid() {
 		return errors.New("cannot signal an in-process plugin")
 	}
-	return syscall.Kill(c.pid, s)
+	p, err := os.FindProcess(c.pid)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = p.Release() }()
+	return p.Signal(s)
 }
 
 // Kill sends SIGKILL to the process and waits until its connection has closed.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -72,30 +71,6 @@ func (s *Server) Follow(tb testing.TB, primary *Server) {
 // copyTo creates the data directory of a standby in dir.
 func (s *Server) copyTo(dir string) error {
 	return run(dir, "pg_basebackup", "-D", "data", "-d", s.URL("postgres"), "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest")
-}
-
-// Freeze suspends the server's processes until Stop. Its port still accepts connections, but
-// nothing answers.
-func (s *Server) Freeze(tb testing.TB) {
-	tb.Helper()
-	// Each child has its own process group. Stop the parent first, so that it cannot start more children.
-	conn := s.connect(tb)
-	defer func() { _ = conn.Close(context.Background()) }()
-	s.daemon.Process.Signal(syscall.SIGSTOP)
-	if err := conn.QueryRow(tb.Context(), "SELECT array_agg(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()").Scan(&s.frozen); err != nil {
-		tb.Fatal(err)
-	}
-	for _, pid := range s.frozen {
-		_ = syscall.Kill(pid, syscall.SIGSTOP) // ignore the error, because the child may have exited
-	}
-}
-
-func (s *Server) thaw() {
-	for _, pid := range s.frozen {
-		_ = syscall.Kill(pid, syscall.SIGCONT) // ignore the error, because the child may have exited
-	}
-	s.frozen = nil
-	s.daemon.Process.Signal(syscall.SIGCONT)
 }
 
 func (s *Server) connect(tb testing.TB) *pgx.Conn {

@@ -111,7 +111,7 @@ func command(dir, path string, args ...string) *exec.Cmd {
 	cmd := exec.Command(path, args...)
 	cmd.Dir, cmd.SysProcAttr = dir, childproc.Attributes()
 	if os.Getuid() == 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}
+		runAsNobody(cmd)
 	}
 	return cmd
 }

@@ -14,8 +14,11 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/base/filelock"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 const (
@@ -23,6 +26,8 @@ const (
 	runEnv = "PROGRAMTEST_RUN"
 	// thirdParty is the nested module that has test servers. Build its programs one at a time.
 	thirdParty = "./test/thirdparty/"
+	// prebuiltEnv names a directory that already holds the programs, for tests that run without a go command.
+	prebuiltEnv = "PROGRAMTEST_PREBUILT"
 )
 
 // The map built caches this test binary's builds, because even a go build with nothing to do
@@ -38,8 +43,10 @@ func Path(tb testing.TB, importPath string) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return filepath.Join(dir, filepath.Base(importPath))
+	return filepath.Join(dir, fileName(importPath))
 }
+
+func fileName(importPath string) string { return filepath.Base(importPath) + handshake.ExeSuffix() }
 
 // BuildInto builds programs of this module into dir, like a user's installation. An
 // import path that starts with "./" is relative to the module root.
@@ -49,7 +56,7 @@ func BuildInto(dir string, importPaths ...string) error {
 		return err
 	}
 	for _, p := range importPaths {
-		name := filepath.Base(p)
+		name := fileName(p)
 		if err := linkOrCopy(filepath.Join(from, name), filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("put %s into %s: %w", p, dir, err)
 		}
@@ -58,6 +65,9 @@ func BuildInto(dir string, importPaths ...string) error {
 }
 
 func buildOnce(importPaths ...string) (dir string, err error) {
+	if dir := os.Getenv(prebuiltEnv); dir != "" {
+		return dir, nil
+	}
 	once := sync.OnceValues(func() (string, error) { return build(importPaths...) })
 	f, _ := built.LoadOrStore(strings.Join(importPaths, " "), once)
 	return f.(func() (string, error))()
@@ -116,14 +126,14 @@ func build(importPaths ...string) (dir string, err error) {
 		return "", fmt.Errorf("build %v: %w", importPaths, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	if err := awaitLock(lock); err != nil {
 		return "", fmt.Errorf("build %v: lock %s: %w", importPaths, dir, err)
 	}
 	if out, err := buildCommand(root, linked, importPaths).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %v: %w\n%s", importPaths, err, out)
 	}
 	for _, p := range importPaths {
-		name := filepath.Base(p)
+		name := fileName(p)
 		if err := replaceAtomically(filepath.Join(linked, name), filepath.Join(dir, name)); err != nil {
 			return "", fmt.Errorf("build %s: %w", p, err)
 		}
@@ -132,6 +142,15 @@ func build(importPaths ...string) (dir string, err error) {
 		}
 	}
 	return dir, nil
+}
+
+func awaitLock(f *os.File) error {
+	for {
+		if err := filelock.Try(f, filelock.Exclusive); !errors.Is(err, filelock.ErrLocked) {
+			return err
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 func buildCommand(root, outputDir string, importPaths []string) *exec.Cmd {

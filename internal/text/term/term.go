@@ -3,11 +3,7 @@
 // Package term detects terminals, colors text for them, and escapes untrusted text.
 package term
 
-import (
-	"os"
-
-	"golang.org/x/sys/unix"
-)
+import "os"
 
 // Style colors text. The zero value leaves text unchanged.
 type Style struct{ enabled bool }
@@ -21,7 +17,7 @@ func StyleFor(f *os.File, lookup func(string) (string, bool)) Style {
 	if v, _ := lookup("TERM"); v == "dumb" {
 		return Style{}
 	}
-	return Style{enabled: IsTerminal(f)}
+	return Style{enabled: IsTerminal(f) && enableColors(f)}
 }
 
 // IsTerminal reports whether a file is a terminal.
@@ -35,10 +31,7 @@ func IsTerminal(f *os.File) bool {
 		return false
 	}
 	terminal := false
-	err = conn.Control(func(fd uintptr) {
-		_, err := unix.IoctlGetTermios(int(fd), getTermios)
-		terminal = err == nil
-	})
+	err = conn.Control(func(fd uintptr) { terminal = isTerminal(fd) })
 	return err == nil && terminal
 }
 

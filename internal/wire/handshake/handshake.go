@@ -5,6 +5,11 @@
 // docs/internals/protocol.md spells them out for plugins in other languages.
 package handshake
 
+import (
+	"runtime"
+	"strings"
+)
+
 const (
 	// CookieKey is the environment variable that tells a plugin that a host started it.
 	CookieKey = "LONGSHORE_PLUGIN"
@@ -37,6 +42,10 @@ const (
 	// Without it, a plugin must not use those descriptors.
 	EnvStdio = "LONGSHORE_STDIO"
 
+	// EnvStdioHandles replaces those descriptors on Windows. It holds the numbers of two inherited handles,
+	// separated by a comma.
+	EnvStdioHandles = "LONGSHORE_STDIO_HANDLES"
+
 	// EnvReattach holds name=address pairs. For a named endpoint or transport, the host
 	// dials the address instead of starting a plugin.
 	EnvReattach = "LONGSHORE_REATTACH"
@@ -45,8 +54,24 @@ const (
 	EnvPluginDir = "LONGSHORE_PLUGIN_DIR"
 )
 
-// FilePrefix followed by the transport's name is a plugin's file name.
+// FilePrefix followed by the transport's name is the name of a plugin's program.
 const FilePrefix = "longshore-transport-"
+
+// ExeSuffix returns what follows a program's name in its file name: ".exe" on Windows, and nothing elsewhere.
+func ExeSuffix() string {
+	if runtime.GOOS == "windows" {
+		return ".exe"
+	}
+	return ""
+}
+
+// FileName returns the file name of a transport's plugin on this system.
+func FileName(transport string) string { return FilePrefix + transport + ExeSuffix() }
+
+// TransportName returns the transport that a plugin's file name stands for. The name may lack its ExeSuffix.
+func TransportName(file string) (transport string, ok bool) {
+	return strings.CutPrefix(strings.TrimSuffix(file, ExeSuffix()), FilePrefix)
+}
 
 // RunDirPrefix followed by digits is the name of a generation's private directory.
 // Hosts delete such directories of the same user once they are stale and unlocked.

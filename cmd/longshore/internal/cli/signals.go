@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/longshore-go/longshore/internal/base/stopsignal"
 )
 
 // signalCatcher turns SIGINT, SIGTERM and SIGHUP into a shutdown. The first signal
@@ -29,10 +31,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 	s = &signalCatcher{abort: make(chan struct{}), ch: make(chan os.Signal, 2), done: make(chan struct{})}
 	pipe := make(chan os.Signal, 1) // nothing reads this channel; registering it keeps SIGPIPE from killing the process
 	signal.Notify(pipe, syscall.SIGPIPE)
-	signal.Notify(s.ch, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // under nohup, keep ignoring SIGHUP
-		signal.Notify(s.ch, syscall.SIGHUP)
-	}
+	signal.Notify(s.ch, stopsignal.All()...)
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -42,7 +41,7 @@ func catchSignals(parent context.Context, log *slog.Logger) (ctx context.Context
 			case sig := <-s.ch:
 				// A closing terminal can send several SIGHUPs, which must not abort the
 				// shutdown.
-				if !first && sig == syscall.SIGHUP {
+				if !first && stopsignal.IsHangup(sig) {
 					continue
 				}
 				s.lastSignal = sig

@@ -4,15 +4,14 @@ package rig
 
 import (
 	"context"
-	"errors"
 	"os"
-	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -42,7 +41,7 @@ func (b *Processes) Attach(h *host.Host, name string, s settings.Settings) *host
 func (b *Processes) NothingLeft(t *testing.T, pids ...int) {
 	t.Helper()
 	for _, pid := range pids {
-		waittest.Until(t, "the plugin is gone", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+		waittest.Until(t, "the plugin is gone", func() bool { return programtest.Gone(pid) })
 	}
 	if files := b.files(t); len(files) > 0 {
 		t.Errorf("left behind: %v", files)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package process
 
 import (
@@ -12,6 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// minSpareFD is the lowest descriptor number used for temporary duplicates. It is well above descriptors 0 to 4,
+// so that setting up the child's descriptors cannot overwrite a duplicate before exec.
+const minSpareFD = 16
 
 // child is a process that this package starts and reaps.
 type child struct {
@@ -26,21 +32,6 @@ type child struct {
 	done chan struct{} // closed when the child is reaped
 }
 
-// pipes holds the host's ends of a child's stdin, stdout and stderr.
-type pipes struct {
-	stdin  *os.File // closing it tells the plugin to exit
-	stdout *os.File
-	stderr *os.File
-}
-
-func (p *pipes) close() {
-	for _, f := range []*os.File{p.stdin, p.stdout, p.stderr} {
-		if f != nil {
-			_ = f.Close()
-		}
-	}
-}
-
 // spawn executes a program. If stdio is set, the child receives those files as
 // descriptors 3 and 4, and stays in the host's process group. In a group of its own it
 // would be a background job, which is suspended when it reads from the terminal.
@@ -51,7 +42,15 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 		hostEnds.close()
 		return nil, nil, err
 	}
-	path, err := p.execPath()
+	fd := -1
+	if p.file != nil {
+		if fd, err = dupFD(p.file); err != nil {
+			hostEnds.close()
+			return nil, nil, err
+		}
+		defer fds{fd}.close()
+	}
+	path, err := p.execPath(fd)
 	if err != nil {
 		hostEnds.close()
 		return nil, nil, err
@@ -59,10 +58,10 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 	if p.file != nil && p.isScript() {
 		// The interpreter reopens the script by descriptor, so the child must inherit
 		// it.
-		for len(files) < p.fd {
+		for len(files) < fd {
 			files = append(files, ^uintptr(0)) // leave this descriptor closed in the child
 		}
-		files = append(files, uintptr(p.fd))
+		files = append(files, uintptr(fd))
 	}
 	attr := &syscall.ProcAttr{Env: env, Files: files, Sys: procAttr(stdio == nil)}
 	pid, err := forkExec(path, cmp.Or(p.linkedAs, p.path), attr)

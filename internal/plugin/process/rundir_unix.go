@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package process
 
 import (
@@ -13,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/base/filelock"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -29,6 +32,25 @@ const (
 	// randomDigits is the longest suffix that os.MkdirTemp adds.
 	randomDigits = 10
 )
+
+const (
+	// mutualTLS is off, because the runner accepts only a socket in a directory that is private to this user.
+	// TLS would cost a quarter of the throughput and 20 ms per startup.
+	mutualTLS = false
+
+	addressFix = "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR"
+	runDirFix  = "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path"
+)
+
+// listenEnv returns the variables that tell a plugin where to listen, beyond those of go-plugin.
+func listenEnv() []string { return nil }
+
+func (h handshakeLine) checkNetwork() *startProblem {
+	if h.network == "unix" {
+		return nil
+	}
+	return &startProblem{reason: fmt.Sprintf("the plugin listens on %s, not on a unix socket in its private directory", h.network), fix: addressFix}
+}
 
 // runDir is the private directory for one generation's socket. The host holds a lock on
 // it, and removes it once the plugin is connected.
@@ -90,7 +112,7 @@ func (d *runDir) lockAndProbe() error {
 		return err
 	}
 	d.lock = lock
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := filelock.Try(lock, filelock.Exclusive); err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
 	probe := filepath.Join(d.path, "probe")

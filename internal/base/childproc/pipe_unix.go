@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build unix
+
+package childproc
+
+import (
+	"os"
+	"syscall"
+)
+
+// OutputPipe returns a pipe for a child's output. The read end supports deadlines.
+func OutputPipe() (r, w *os.File, err error) { return os.Pipe() }
+
+// InputPipe returns a pipe for a child's input. The write end supports deadlines.
+func InputPipe() (r, w *os.File, err error) { return os.Pipe() }
+
+// ReadBuffered reads bytes that are already in an output pipe whose deadline has passed. It returns 0 if
+// there are none.
+func ReadBuffered(r *os.File, b []byte) (n int) {
+	conn, err := r.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	// The descriptor is non-blocking, so the read fails if the pipe is empty.
+	_ = conn.Control(func(fd uintptr) { n, _ = syscall.Read(int(fd), b) })
+	return max(n, 0)
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"syscall"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
+	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// child is a process that this package starts and waits for. It is in no job object of the host's, because it
+// must flush after the host has died. The SDK makes the child's own children end with it.
+type child struct {
+	pid     int
+	process *os.Process
+	killed  atomic.Bool
+
+	exit Exit          // valid once done is closed
+	done chan struct{} // closed when the child has exited
+}
+
+// spawn executes a program. If stdio is set, the child inherits handles of those files. The open p.file keeps
+// a verified program from being renamed or deleted meanwhile.
+func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err error) {
+	hostEnds, childEnds := &pipes{}, &pipes{}
+	defer childEnds.close()
+	defer func() {
+		if err != nil {
+			hostEnds.close()
+		}
+	}()
+	if childEnds.stdin, hostEnds.stdin, err = childproc.InputPipe(); err != nil {
+		return nil, nil, err
+	}
+	if hostEnds.stdout, childEnds.stdout, err = childproc.OutputPipe(); err != nil {
+		return nil, nil, err
+	}
+	if hostEnds.stderr, childEnds.stderr, err = childproc.OutputPipe(); err != nil {
+		return nil, nil, err
+	}
+	sys := childproc.Attributes()
+	if stdio != nil {
+		for _, f := range []*os.File{stdio.In, stdio.Out} {
+			h, err := inheritable(f)
+			if err != nil {
+				return nil, nil, err
+			}
+			defer func() { _ = windows.CloseHandle(h) }()
+			sys.AdditionalInheritedHandles = append(sys.AdditionalInheritedHandles, syscall.Handle(h))
+			if isConsole(h) {
+				// Only processes of the same console can use it. The SDK catches that console's events.
+				sys.CreationFlags = windows.CREATE_NEW_PROCESS_GROUP
+			}
+		}
+		handles := sys.AdditionalInheritedHandles
+		env = append(env, fmt.Sprintf("%s=%d,%d", handshake.EnvStdioHandles, handles[0], handles[1]))
+	}
+	attr := &os.ProcAttr{Env: env, Files: []*os.File{childEnds.stdin, childEnds.stdout, childEnds.stderr}, Sys: sys}
+	process, err := os.StartProcess(p.path, []string{cmp.Or(p.linkedAs, p.path)}, attr)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := &child{pid: process.Pid, process: process, done: make(chan struct{})}
+	go c.wait()
+	return c, hostEnds, nil
+}
+
+// inheritable duplicates a file's handle for a child.
+func inheritable(f *os.File) (h windows.Handle, err error) {
+	self := windows.CurrentProcess()
+	err = windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &h, 0, true, windows.DUPLICATE_SAME_ACCESS)
+	return h, err
+}
+
+func isConsole(h windows.Handle) bool { return windows.GetConsoleMode(h, new(uint32)) == nil }
+
+func (c *child) wait() {
+	defer close(c.done)
+	switch state, err := c.process.Wait(); {
+	case err != nil:
+		c.exit = Exit{Code: -1}
+	case c.killed.Load() && state.ExitCode() == childproc.KilledStatus:
+		c.exit = Exit{Code: -1, Signal: os.Kill}
+	default:
+		c.exit = Exit{Code: state.ExitCode()}
+	}
+}
+
+// kill kills the child. It does nothing once the child has exited.
+func (c *child) kill() {
+	c.killed.Store(true)
+	// Process.Kill would give it the status 1, which a plugin may also choose.
+	_ = c.process.WithHandle(func(h uintptr) { _ = windows.TerminateProcess(windows.Handle(h), childproc.KilledStatus) })
+}
+
+// exitedOnItsOwn reports whether the child has exited for a reason other than kill.
+func (c *child) exitedOnItsOwn() bool { return monitor.Closed(c.done) && c.exit.Signal == nil }
+
+// result returns the exit status. It is valid once done is closed.
+func (c *child) result() Exit {
+	if !monitor.Closed(c.done) {
+		return Exit{}
+	}
+	return c.exit
+}
