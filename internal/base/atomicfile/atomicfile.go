@@ -7,6 +7,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // Write replaces the file at path with one that holds data and has mode 0644. If it fails, the old file
@@ -21,5 +23,5 @@ func Write(path string, data []byte) error {
 	if err := errors.Join(err, temp.Chmod(0o644), temp.Sync(), temp.Close()); err != nil {
 		return err
 	}
-	return os.Rename(temp.Name(), path)
+	return osfile.Rename(temp.Name(), path)
 }

@@ -16,6 +16,7 @@ var codes = map[syscall.Errno][]syscall.Errno{
 	syscall.ECONNRESET:    {windows.WSAECONNRESET, windows.WSAECONNABORTED, windows.ERROR_NETNAME_DELETED, windows.ERROR_CONNECTION_ABORTED},
 	syscall.EDQUOT:        {windows.ERROR_DISK_QUOTA_EXCEEDED},
 	syscall.EFBIG:         {windows.ERROR_FILE_TOO_LARGE, windows.ERROR_FILE_SYSTEM_LIMITATION},
+	syscall.EINVAL:        {windows.ERROR_INVALID_PARAMETER, windows.ERROR_INVALID_FUNCTION, windows.ERROR_NOT_SUPPORTED},
 	syscall.EMFILE:        {windows.ERROR_TOO_MANY_OPEN_FILES, windows.WSAEMFILE},
 	syscall.ENOBUFS:       {windows.WSAENOBUFS},
 	syscall.ENOEXEC:       {windows.ERROR_BAD_EXE_FORMAT, windows.ERROR_BAD_FORMAT, windows.ERROR_EXE_MACHINE_TYPE_MISMATCH},
