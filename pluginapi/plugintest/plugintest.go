@@ -28,6 +28,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // Placeholders that each case expands in names and in all strings of settings and
@@ -236,7 +237,7 @@ const hostPackage = "github.com/longshore-go/longshore/internal/plugin/conform/l
 
 // buildHost compiles the test host and returns its command line.
 func buildHost(t *testing.T) ([]string, error) {
-	path := filepath.Join(t.TempDir(), filepath.Base(hostPackage))
+	path := filepath.Join(t.TempDir(), filepath.Base(hostPackage)+handshake.ExeSuffix())
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", path, hostPackage).CombinedOutput()
 	if err != nil {
 		return nil, errors.New("build it with the go command: " + err.Error() + "\n" + string(out))

@@ -3,7 +3,7 @@
 package conform
 
 import (
-	"syscall"
+	"os"
 	"time"
 )
 
@@ -110,10 +110,10 @@ func casePluginExitsWithHost(t *Trial) {
 		t.Feed(nil, messages)
 	}
 	status := host.nextStatus()
-	pids := append([]int{status.PID}, descendants(status.PID)...)
+	processes := findProcesses(append([]int{status.PID}, descendants(status.PID)...)...)
 	killed := time.Now()
 	host.kill()
-	t.expectExit(pids, killed)
+	t.expectExit(processes, killed)
 	if !t.Info.All(redelivers) {
 		return
 	}
@@ -140,17 +140,34 @@ func casePluginExitsWithHost(t *Trial) {
 	p.Close()
 }
 
+// findProcesses returns handles of processes. Windows reuses an id soon after its process has exited, but
+// not while a handle is open.
+func findProcesses(pids ...int) (found []*os.Process) {
+	for _, pid := range pids {
+		if p, err := os.FindProcess(pid); err == nil {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+func killAll(processes []*os.Process) {
+	for _, p := range processes {
+		_ = p.Kill() // it may have exited already
+	}
+}
+
 // expectExit checks that the processes exit within exitTimeout, counted from the given
 // time. It fails the case and kills them if they do not.
-func (t *Trial) expectExit(pids []int, since time.Time) {
+func (t *Trial) expectExit(processes []*os.Process, since time.Time) {
 	const pollInterval = 5 * time.Millisecond
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		running := pids[:0:0]
-		for _, pid := range pids {
-			if isAlive(pid) {
-				running = append(running, pid)
+		var running []int
+		for _, p := range processes {
+			if isAlive(p.Pid) {
+				running = append(running, p.Pid)
 			}
 		}
 		if len(running) == 0 {
@@ -158,9 +175,7 @@ func (t *Trial) expectExit(pids []int, since time.Time) {
 		}
 		if limit := scaleByLoad(exitTimeout); time.Since(since) > limit {
 			t.failf(fixExit, "%v after the host exited, the plugin or one of its children is still running: %v", limit, running)
-			for _, pid := range running {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-			}
+			killAll(processes)
 			return
 		}
 		select {

@@ -2,15 +2,18 @@
 
 package conform
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 func leakCases() []Case {
 	return []Case{{
 		ID: "leak/subscribe-close", Section: sectionStreams,
 		Claim:     "Opening and then closing or canceling 200 subscriptions leaks no descriptors, threads, processes or memory.",
 		Fix:       "Free a subscription's connections, files, threads and buffers when its stream ends, including when it is canceled.",
-		Applies:   ifSubscribes,
-		Needs:     func(*PluginInfo) string { return whyNoProcfs() },
+		Applies:   func(info *PluginInfo) string { return cmp.Or(ifSubscribes(info), unlessWindows(info)) },
+		Needs:     needProcfs,
 		Exclusive: true, Run: caseNoSubscriptionLeak,
 	}}
 }

@@ -5,10 +5,8 @@ package conform
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -33,8 +31,8 @@ func processCases() []Case {
 		},
 		{
 			ID: "process/protocol-newer", Section: sectionHandshake,
-			Claim: "If the host also supports newer protocols, the plugin selects version 1 and a Unix socket in the host's directory.",
-			Fix:   "Read PLUGIN_PROTOCOL_VERSIONS as a comma-separated list, listen in PLUGIN_UNIX_SOCKET_DIR, and print 1|1|unix|<socket>|grpc|.",
+			Claim: "If the host also supports newer protocols, the plugin selects version 1 and " + listenClaim,
+			Fix:   "Read PLUGIN_PROTOCOL_VERSIONS as a comma-separated list, " + listenFix,
 			Run:   caseNewerHostProtocol,
 		},
 		{
@@ -81,9 +79,9 @@ func processCases() []Case {
 				if !info.Describe.GetWantsStdio() {
 					return "the plugin does not use the host's stdin and stdout"
 				}
-				return ""
+				return unlessWindows(info)
 			},
-			Needs: func(*PluginInfo) string { return whyNoProcfs() },
+			Needs: needProcfs,
 			Run:   caseStdioStaysBlocking,
 		},
 	}, parentExitCases()...)
@@ -139,14 +137,17 @@ func caseNewerHostProtocol(t *Trial) {
 			continue
 		}
 		for i, want := range []struct{ value, is string }{
-			{"1", "handshake version"}, {"1", "protocol version"}, {"unix", "network"}, {}, {"grpc", "RPC type"}, {"", "certificate"},
+			{"1", "handshake version"}, {"1", "protocol version"}, {listenNetwork, "network"}, {}, {"grpc", "RPC type"},
 		} {
-			if i == 3 || i >= len(fields) && want.value == "" {
+			if i == 3 {
 				continue
 			}
 			if i >= len(fields) || fields[i] != want.value {
 				t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field %d (%s) must be %q", versions, strings.Join(fields, "|"), i+1, want.is, want.value)
 			}
+		}
+		if hasCertificate := len(fields) > 5 && fields[5] != ""; hasCertificate != mutualTLS {
+			t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field 6 (certificate) must be %s", versions, strings.Join(fields, "|"), wantedCertificate)
 		}
 		if problem := raw.socketProblem(fields[3]); problem != "" {
 			t.Errorf("the handshake's socket %s is not allowed: %s", fields[3], problem)
@@ -194,40 +195,6 @@ func caseStdioStaysBlocking(t *Trial) {
 	check(p, "after traffic")
 	tr.stop()
 	p.Close()
-}
-
-// caseIgnoresSignals sends each signal in the middle of traffic.
-func caseIgnoresSignals(t *Trial) {
-	const messages = 20
-	p := t.StartConnected()
-	tr := t.startTraffic(p)
-	tr.roundTrip(messages)
-	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE} {
-		keys := tr.send(messages)
-		if err := p.signal(s); err != nil {
-			t.abortf(fixCrash, "the suite cannot send %v to the process: %v", s, err)
-		}
-		keys = append(keys, tr.send(messages)...)
-		if tr.sub == nil && !p.Ping() {
-			t.Errorf("heartbeats stopped after %v", s)
-		}
-		tr.receive(keys)
-	}
-	if p.waitExit(t.Subject.Quiet) { // a signal may cause a delayed exit
-		t.Fatalf("a signal ended the plugin (%v); it must ignore INT, TERM, HUP and PIPE", p.proc.Exit())
-	}
-	tr.roundTrip(messages)
-	tr.stop()
-	p.Close()
-}
-
-// signal sends s to the plugin's process group. A plugin that uses the host's stdin and
-// stdout shares the suite's group, so only its own process is signaled.
-func (p *Process) signal(s syscall.Signal) error {
-	if p.stdio != nil {
-		return syscall.Kill(p.PID(), s)
-	}
-	return syscall.Kill(-p.PID(), s)
 }
 
 // caseAnswersHeartbeats sends a heartbeat at each stage of the plugin's lifecycle.
@@ -383,22 +350,4 @@ func caseLongStrings(t *Trial) {
 
 func rejectVerdict(d *Delivery, reason string) frame.VerdictRun {
 	return frame.VerdictRun{First: d.ID, Kind: core.VerdictReject, Reason: reason}
-}
-
-// socketProblem explains why the socket path is not allowed, or returns "".
-func (raw *rawProcess) socketProblem(socket string) string {
-	inside, err := filepath.EvalSymlinks(raw.socketDir)
-	if err != nil {
-		return err.Error()
-	}
-	at, err := filepath.EvalSymlinks(filepath.Dir(socket))
-	switch {
-	case err != nil:
-		return err.Error()
-	case at != inside && !strings.HasPrefix(at, inside+"/"):
-		return "it is outside PLUGIN_UNIX_SOCKET_DIR"
-	case len(filepath.Base(socket)) > maxSocketName:
-		return "its file name is longer than 20 bytes"
-	}
-	return ""
 }

@@ -51,10 +51,10 @@ func caseExitsOnStdinEOF(t *Trial) {
 
 // checkExitOnEOF closes stdin without calling Close and checks that no process remains.
 func (p *Process) checkExitOnEOF() {
-	pids := append(spawnedProcesses(p.PID()), p.PID())
+	processes := findProcesses(append(spawnedProcesses(p.PID()), p.PID())...)
 	since := time.Now()
 	p.CloseStdin()
-	p.t.expectExit(pids, since)
+	p.t.expectExit(processes, since)
 }
 
 // expectRedeliveryAfterRestart starts a new plugin process and checks that it

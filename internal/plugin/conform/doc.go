@@ -34,6 +34,7 @@
 //
 //   - On a loaded Linux machine, the exit, heartbeat and Close deadlines stretch by up to ten times.
 //   - Checks for I/O before Connect use /proc. On macOS, setup/no-io is not run.
+//   - On Windows, the cases that need /proc or signals are not applicable.
 //   - A declared max_deliveries is tested up to 100 deliveries. Without one, the suite tests 25.
 //   - If a plugin's backlog counts lag, a wrong count fails only if --wait is over twice that lag.
 //     Otherwise the case is not proved.

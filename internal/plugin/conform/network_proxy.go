@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/longshore-go/longshore/internal/client/proxy"
 )
@@ -123,17 +122,6 @@ func (p *brokerProxy) awaitHealing(ctx context.Context, client net.Conn) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// wasReset reports whether conn was reset. Getpeername fails after a reset, but not after an orderly close.
-func wasReset(conn net.Conn) bool {
-	raw, err := conn.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		return true
-	}
-	var peerErr error
-	err = raw.Control(func(fd uintptr) { _, peerErr = syscall.Getpeername(int(fd)) })
-	return err != nil || peerErr != nil
 }
 
 // Dropped returns the number of discarded bytes.

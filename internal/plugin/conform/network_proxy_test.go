@@ -2,7 +2,12 @@
 
 package conform
 
-import "testing"
+import (
+	"errors"
+	"io"
+	"net"
+	"testing"
+)
 
 func TestAdvertisedAddressPointsToTheProxy(t *testing.T) {
 	p := &brokerProxy{broker: address{"127.0.0.1", 9092}, own: address{"127.0.0.1", 4096}}
@@ -28,5 +33,34 @@ func TestProxyAddressIsAsLongAsTheBrokers(t *testing.T) {
 		if got := p.Address(); len(got) != len(broker) {
 			t.Errorf("got %s for the broker %s, want the same length", got, broker)
 		}
+	}
+}
+
+func TestResetDiffersFromAnOrderlyClose(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	for _, reset := range []bool{false, true} {
+		client, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		accepted, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reset {
+			err = client.(*net.TCPConn).SetLinger(0)
+		}
+		if err := errors.Join(err, client.Close()); err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.Copy(io.Discard, accepted) // waits for the close to arrive
+		if got := wasReset(accepted); got != reset {
+			t.Errorf("got reset %v, want %v", got, reset)
+		}
+		accepted.Close()
 	}
 }

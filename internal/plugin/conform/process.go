@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -286,11 +285,13 @@ func (p *Process) CloseStdin() {
 	p.release()
 }
 
-// Kill sends SIGKILL and waits for the process to exit.
+// Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
 	p.markStopping()
 	p.t.killed.Store(true)
-	_ = syscall.Kill(p.PID(), syscall.SIGKILL) // it may have exited already
+	if !p.hasExited() {
+		killAll(findProcesses(p.PID()))
+	}
 	p.discard()
 }
 

@@ -22,12 +22,6 @@ import (
 )
 
 const (
-	// A plugin may name its socket with up to maxSocketName bytes. maxSocketDir is the
-	// longest directory path that keeps such a socket within macOS's limit of 103
-	// bytes.
-	maxSocketDir  = 103 - 1 - maxSocketName
-	maxSocketName = 20
-
 	// Limits on the output kept from stdout and from stderr.
 	maxRawLines     = 100
 	maxRawLineBytes = 1 << 10
@@ -54,12 +48,7 @@ type rawProcess struct {
 // and protocol versions.
 func (t *Trial) startRaw(cookie, versions string) *rawProcess {
 	raw := &rawProcess{t: t, done: make(chan struct{}), changed: make(chan struct{})}
-	// The case's directory may be too long for a socket path.
-	root := t.Dir
-	if len(root)+len("/"+handshake.RunDirPrefix+"0123456789/s") > maxSocketDir {
-		root = "/tmp"
-	}
-	dir, err := os.MkdirTemp(root, handshake.RunDirPrefix)
+	dir, err := os.MkdirTemp(socketRoot(t.Dir), handshake.RunDirPrefix)
 	if err != nil {
 		t.abortf(fixEnvironment, "create the plugin's socket directory: %v", err)
 	}
@@ -69,10 +58,10 @@ func (t *Trial) startRaw(cookie, versions string) *rawProcess {
 		t.abortf(fixEnvironment, "create the plugin's socket directory: %v", err)
 	}
 	raw.cmd = exec.Command(t.Subject.Path) //nolint:gosec,noctx // runs the plugin under test; kill stops it
-	raw.cmd.Env = process.Environ(t.Subject.Env, []string{
-		handshake.CookieKey + "=" + cookie, handshake.EnvVersions + "=" + versions, handshake.EnvSocketDir + "=" + raw.socketDir,
-	}, raw.runDir)
-	raw.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	raw.cmd.Env = process.Environ(t.Subject.Env, append(t.listenEnv(),
+		handshake.CookieKey+"="+cookie, handshake.EnvVersions+"="+versions, handshake.EnvSocketDir+"="+raw.socketDir,
+	), raw.runDir)
+	raw.cmd.SysProcAttr = ownGroup()
 	raw.cmd.WaitDelay = time.Second // a child of the plugin may keep the pipes open
 	if err := raw.start(); err != nil {
 		t.abortf(fixStart, "execute the plugin: %v", err)
@@ -156,7 +145,7 @@ func (raw *rawProcess) kill() {
 	select {
 	case <-raw.done:
 	default:
-		_ = syscall.Kill(-raw.cmd.Process.Pid, syscall.SIGKILL)
+		killGroup(raw.cmd.Process)
 		<-raw.done
 	}
 }
@@ -213,13 +202,13 @@ func quoteLines(lines []string) string {
 
 // checkExitOnEOF closes stdin and checks that the plugin cleans up and exits normally.
 func (raw *rawProcess) checkExitOnEOF() {
-	pids := spawnedProcesses(raw.cmd.Process.Pid)
+	children := findProcesses(spawnedProcesses(raw.cmd.Process.Pid)...)
 	_ = raw.stdin.Close()
 	since := time.Now()
 	if limit := scaleByLoad(exitTimeout); !raw.waitExit(limit) {
 		raw.t.abortf(fixExit, "the plugin did not exit within %v of stdin closing", limit)
 	}
-	raw.t.expectExit(pids, since)
+	raw.t.expectExit(children, since)
 	if status, ok := raw.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		raw.t.failf(fixExit, "the plugin died from a signal (%v) when stdin closed; it must exit normally", status.Signal())
 	}

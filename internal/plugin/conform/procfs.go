@@ -4,29 +4,17 @@ package conform
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
-
-	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// descendants returns the ids of all processes descended from pid. It returns nil on
-// systems without /proc.
+// descendants returns the ids of all processes descended from pid. It returns nil on macOS.
 func descendants(pid int) []int {
-	children := map[int][]int{}
-	entries, _ := os.ReadDir("/proc") // empty on systems without /proc
-	for _, e := range entries {
-		if child, err := strconv.Atoi(e.Name()); err == nil {
-			if parent, _, ok := procStat(child); ok {
-				children[parent] = append(children[parent], child)
-			}
-		}
-	}
+	children := childrenByParent()
 	all := slices.Clone(children[pid])
 	for i := 0; i < len(all); i++ {
 		all = append(all, children[all[i]]...)
@@ -34,70 +22,20 @@ func descendants(pid int) []int {
 	return all
 }
 
-// isZombie reports whether a process has exited but has not been reaped.
-func isZombie(pid int) bool {
-	_, state, ok := procStat(pid)
-	return ok && (state == 'Z' || state == 'X')
+// unlessWindows is the Applies function of a case that reads /proc.
+func unlessWindows(*PluginInfo) string {
+	if runtime.GOOS == "windows" {
+		return "the case reads /proc, which Windows does not have"
+	}
+	return ""
 }
 
-// procStat returns the parent and the state of a process (proc(5), stat).
-func procStat(pid int) (parent int, state byte, ok bool) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return 0, 0, false
-	}
-	// Skip the command name, which is in parentheses and may contain any character.
-	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-	if len(fields) < 2 {
-		return 0, 0, false
-	}
-	parent, err = strconv.Atoi(string(fields[1]))
-	return parent, fields[0][0], err == nil
-}
-
-// whyNoProcfs returns a skip reason on systems without /proc, or else "".
-func whyNoProcfs() string {
+// needProcfs is the Needs function of a case that reads /proc.
+func needProcfs(*PluginInfo) string {
 	if runtime.GOOS != "linux" {
 		return "a system with /proc; this is " + runtime.GOOS
 	}
 	return ""
-}
-
-// spawnedProcesses returns the descendants of pid, including orphaned ones. It
-// recognizes orphans by the LONGSHORE_RUN_DIR in their environment.
-func spawnedProcesses(pid int) []int {
-	all := descendants(pid)
-	runDir := runDirOf(pid)
-	if runDir == "" {
-		return all
-	}
-	entries, _ := os.ReadDir("/proc") // empty on systems without /proc
-	for _, e := range entries {
-		other, err := strconv.Atoi(e.Name())
-		if err == nil && other != pid && !slices.Contains(all, other) && runDirOf(other) == runDir {
-			all = append(all, other)
-		}
-	}
-	return all
-}
-
-// runDirOf returns the LONGSHORE_RUN_DIR of a process, or "" if it is unset or
-// unreadable.
-func runDirOf(pid int) string {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	if err != nil {
-		return ""
-	}
-	for entry := range bytes.SplitSeq(text, []byte{0}) {
-		if dir, ok := bytes.CutPrefix(entry, []byte(handshake.EnvRunDir+"=")); ok {
-			return string(dir)
-		}
-	}
-	return ""
-}
-
-func isAlive(pid int) bool {
-	return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) && !isZombie(pid)
 }
 
 // resourceUsage is a snapshot of the operating system resources of a process.

@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -72,11 +72,9 @@ func (o Options) warnOfEnv(s Subject, d *transportpb.DescribeResponse) {
 
 // transportName derives the transport's name from the path of its binary.
 func transportName(path string) string {
-	base := path[strings.LastIndexByte(path, os.PathSeparator)+1:]
-	if name, ok := strings.CutPrefix(base, handshake.FilePrefix); ok {
-		return name
-	}
-	return base
+	_, file := filepath.Split(path)
+	name, _ := handshake.TransportName(file) // the whole name, if it lacks the prefix
+	return name
 }
 
 // Run runs the suite. Failed cases appear in the report and are not an error.

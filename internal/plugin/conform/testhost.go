@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -127,7 +126,7 @@ func (t *Trial) startTestHost(n, acks int) *testHost {
 	}
 	h := &testHost{t: t, cmd: exec.CommandContext(t.Ctx, command[0], command[1:]...)}
 	h.cmd.Stderr = nil
-	h.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	h.cmd.SysProcAttr = ownGroup()
 	in, err := h.cmd.StdinPipe()
 	if err == nil {
 		var out io.ReadCloser
@@ -180,7 +179,7 @@ func (h *testHost) nextStatus() testHostStatus {
 	return testHostStatus{}
 }
 
-// kill sends SIGKILL to the test host and reaps it, which orphans its plugin.
+// kill kills the test host and reaps it, which orphans its plugin.
 func (h *testHost) kill() {
 	h.once.Do(func() {
 		_ = h.cmd.Process.Signal(os.Kill) // it may have exited already

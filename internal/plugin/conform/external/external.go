@@ -13,7 +13,8 @@
 //
 // If the plugin uses the host's standard input and output, descriptor 3 is the other
 // end of the pipe. An injector writes the plugin's input to it, and a collector reads
-// the plugin's output.
+// the plugin's output. On Windows, the pipe is an inherited handle, whose number is in
+// LONGSHORE_CONFORM_HANDLE.
 //
 // Each message is a JSON line with ordered headers. Values and payload are base64:
 //
@@ -21,8 +22,8 @@
 //
 // An injector reads messages without a name from standard input, and exits with status
 // 0 once the broker has them all. A collector prints {"ready":true} once it is
-// subscribed, then a line per message until SIGTERM. A missing name means the
-// destination.
+// subscribed, then a line per message until SIGTERM, or on Windows until it is killed.
+// A missing name means the destination.
 //
 // # Caveats
 //
@@ -53,7 +54,7 @@ const (
 func Inject(command []string) func(ctx context.Context, place conform.Place, messages []core.Message) error {
 	return func(ctx context.Context, place conform.Place, messages []core.Message) error {
 		in := &encoder{remaining: messages}
-		p := &program{role: "injector", command: command, env: environment(place), fd3: place.Stdin, stdin: in}
+		p := &program{role: "injector", command: command, env: environment(place), pipe: place.Stdin, stdin: in}
 		if err := p.run(ctx); err != nil {
 			return err
 		}
@@ -72,7 +73,7 @@ func Collect(command []string) func(ctx context.Context, place conform.Place, re
 		defer stop(nil)
 		d := &decoder{name: place.Name, onReady: ready, onMessage: onMessage}
 		out := &lineWriter{max: maxLine, onLine: d.decodeLine, onError: stop}
-		p := &program{role: "collector", command: command, env: environment(place), fd3: place.Stdout, stdout: out}
+		p := &program{role: "collector", command: command, env: environment(place), pipe: place.Stdout, stdout: out}
 		err := p.run(running)
 		var lineErr *LineError
 		switch {

@@ -54,7 +54,7 @@ type program struct {
 	role    string
 	command []string
 	env     []string
-	fd3     *os.File // passed as descriptor 3, unless nil
+	pipe    *os.File // leads to a plugin that uses the host's standard streams; may be nil
 	stdin   io.Reader
 	stdout  io.Writer
 
@@ -70,18 +70,19 @@ func (p *program) run(ctx context.Context) error {
 	defer unpin()
 	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = p.env, p.stdin, p.stdout, &p.stderr
-	if p.fd3 != nil {
-		cmd.ExtraFiles = []*os.File{p.fd3}
+	group := childproc.NewGroup(cmd)
+	if p.pipe != nil {
+		if err := passPipe(cmd, p.pipe); err != nil {
+			return p.newError("it cannot be given the plugin's pipe", err)
+		}
 	}
-	cmd.SysProcAttr = childproc.Attributes()
 	cmd.WaitDelay = killGrace
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	if err := cmd.Start(); err != nil {
+	cmd.Cancel = group.Terminate
+	if err := group.Start(); err != nil {
 		return p.newError("it cannot be started", err)
 	}
 	err := cmd.Wait()
-	// Kill any leftover children. Usually there are none, so ignore the error.
-	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	group.Kill()
 	if ctx.Err() != nil {
 		return p.newError("it was ended", context.Cause(ctx))
 	}

@@ -9,9 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/internal/base/atomicfile"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // Check returns an error if a report cannot be written to path, so that callers can
@@ -33,7 +32,7 @@ func Check(path string) error {
 	case !info.IsDir():
 		return fmt.Errorf("write report %s: %s is not a directory; choose another", path, dir)
 	}
-	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
+	if err := osfile.WritableDir(dir); err != nil {
 		return fmt.Errorf("write report %s: directory %s is not writable: %w; choose another", path, dir, err)
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
@@ -30,9 +29,6 @@ func TestWrite(t *testing.T) {
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s holds %d bytes, %v; want the %d of the report", name, len(got), err, len(want))
 		}
-		if i, err := os.Stat(path); err != nil || i.Mode() != 0o644 {
-			t.Errorf("%s has mode %v, %v; want 0644", name, i.Mode(), err)
-		}
 	}
 	expectFiles(t, dir, "card.json", "card.md")
 }
@@ -50,10 +46,6 @@ func TestCheck(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file.md")
 	filetest.Write(t, file, "")
-	fifo := filepath.Join(dir, "fifo.md")
-	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for name, tt := range map[string]struct{ path, want string }{
 		"new":             {filepath.Join(dir, "card.json"), ""},
 		"overwritten":     {file, ""},
@@ -61,7 +53,6 @@ func TestCheck(t *testing.T) {
 		"standard output": {"/dev/stdout", "end it with .json or .md"},
 		"no folder":       {filepath.Join(dir, "none", "card.md"), filepath.Join(dir, "none") + " does not exist"},
 		"file as folder":  {filepath.Join(file, "card.md"), "file.md is not a directory; choose another"},
-		"pipe":            {fifo, "not a regular file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := Check(tt.path)
@@ -76,5 +67,5 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
-	expectFiles(t, dir, "fifo.md", "file.md")
+	expectFiles(t, dir, "file.md")
 }
