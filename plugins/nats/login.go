@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/internal/certdate"
@@ -153,7 +154,7 @@ func connectError(s *settings.Settings, err error) error {
 		fix = "check tls_ca and tls_server_name"
 	case notTLS && s.TLSFirst:
 		fix = "remove tls_first, or set handshake_first on the server"
-	case netErr != nil && netErr.Op == "remote error", errors.Is(err, nats.ErrTLS) && errors.Is(err, syscall.EPIPE):
+	case netErr != nil && netErr.Op == "remote error", errors.Is(err, nats.ErrTLS) && syserr.Is(err, syscall.EPIPE):
 		// The server sent a TLS alert, or closed the connection before the client could read the
 		// alert.
 		fix = "check tls_cert and tls_key"

@@ -21,6 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
@@ -282,7 +283,7 @@ subscriptions:
 		_, err = inW.WriteString("x") // write only one byte per try, so that the pipe cannot fill up
 		return err != nil
 	})
-	if !errors.Is(err, syscall.EPIPE) {
+	if !syserr.Is(err, syscall.EPIPE) {
 		t.Errorf("the writer got %v", err)
 	}
 	_ = inW.Close()
@@ -313,7 +314,7 @@ func TestNextStageEnds(t *testing.T) {
 	}
 	for {
 		if _, err := inW.WriteString("more\n"); err != nil {
-			if !errors.Is(err, syscall.EPIPE) {
+			if !syserr.Is(err, syscall.EPIPE) {
 				t.Errorf("the writer got %v", err)
 			}
 			break

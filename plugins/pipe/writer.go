@@ -5,7 +5,6 @@ package pipe
 import (
 	"bytes"
 	"context"
-	"errors"
 	"log/slog"
 	"strconv"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -236,8 +236,7 @@ func (w *writer) print() {
 // isOutOfSpace reports whether err is a shortage that may clear up, such as a full
 // disk.
 func isOutOfSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.ENOBUFS)
+	return syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT, syscall.ENOMEM, syscall.ENOBUFS)
 }
 
 // retryState tracks the retries of one write.
@@ -266,7 +265,7 @@ func (w *writer) waitToRetry(p *retryState, err error) bool {
 func (w *writer) fail(err error, written, confirmed int) {
 	var f *core.Fault
 	switch {
-	case errors.Is(err, syscall.EPIPE):
+	case syserr.Is(err, syscall.EPIPE):
 		f = brokenPipeFault()
 	case w.ctx.Err() != nil:
 		f = fault.Closed("publish")
@@ -283,7 +282,7 @@ func (w *writer) fail(err error, written, confirmed int) {
 	for i, e := range w.printing[confirmed:] {
 		r := pluginapi.Refused(f)
 		// After EPIPE the reader is gone, so it cannot see the partial line.
-		if i == 0 && written > start && !errors.Is(err, syscall.EPIPE) {
+		if i == 0 && written > start && !syserr.Is(err, syscall.EPIPE) {
 			r.Status = pluginapi.ReceiptUnknown
 			w.log.Warn("standard output ends with an incomplete line", "key", e.message.Name)
 		}

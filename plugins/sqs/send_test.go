@@ -18,6 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -232,7 +233,7 @@ func TestAbortResetsTheConnectionOfAPublish(t *testing.T) {
 	})
 	waittest.Receive(t, arrived)
 	check(t, conn.(pluginapi.PublishAborter).AbortPublishes(t.Context()))
-	if err := waittest.Receive(t, ended); !errors.Is(err, syscall.ECONNRESET) {
+	if err := waittest.Receive(t, ended); !syserr.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection ended with %v, want a reset", err)
 	}
 	servicetest.Expect(t, "receipts", append(s.publish(conn, "q", "b"), waittest.Receive(t, receipts)), confirmed, unknown)

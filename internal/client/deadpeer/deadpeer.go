@@ -19,8 +19,6 @@ import (
 	"net/http/httptrace"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Timeout is how long an idle peer may be silent, and how long sent data may stay unacknowledged.
@@ -90,17 +88,17 @@ func (l listener) Accept() (net.Conn, error) {
 
 // hasDefaultKeepAlive reports whether socket has package net's keepalive settings, which time out after 150 s.
 func hasDefaultKeepAlive(socket syscall.RawConn) bool {
-	return option(socket, keepAliveIdle) == 15 && option(socket, unix.TCP_KEEPINTVL) == 15 && option(socket, unix.TCP_KEEPCNT) == 9
+	return option(socket, keepAliveIdle) == 15 && option(socket, keepAliveInterval) == 15 && option(socket, keepAliveCount) == 9
 }
 
 // option returns a TCP option, or 0 if it cannot be read.
 func option(socket syscall.RawConn, name int) (value int) {
-	_ = socket.Control(func(fd uintptr) { value, _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, name) })
+	_ = socket.Control(func(fd uintptr) { value, _ = syscall.GetsockoptInt(descriptor(fd), syscall.IPPROTO_TCP, name) })
 	return value
 }
 
 // setOption sets a TCP option. It ignores errors, because a connection still works in a sandbox
 // that lacks the option.
 func setOption(socket syscall.RawConn, name, value int) {
-	_ = socket.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, name, value) })
+	_ = socket.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(descriptor(fd), syscall.IPPROTO_TCP, name, value) })
 }

@@ -9,9 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+type descriptor = int
+
 const (
-	keepAliveIdle = unix.TCP_KEEPALIVE
-	userTimeout   = unix.TCP_RXT_CONNDROPTIME // in seconds
+	keepAliveIdle     = unix.TCP_KEEPALIVE
+	keepAliveInterval = unix.TCP_KEEPINTVL
+	keepAliveCount    = unix.TCP_KEEPCNT
+	userTimeout       = unix.TCP_RXT_CONNDROPTIME // in seconds
 )
 
 // limitRetransmission drops the connection if sent data stays unacknowledged for timeout.

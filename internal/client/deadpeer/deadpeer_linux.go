@@ -9,9 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+type descriptor = int
+
 const (
-	keepAliveIdle = unix.TCP_KEEPIDLE
-	userTimeout   = unix.TCP_USER_TIMEOUT // in milliseconds
+	keepAliveIdle     = unix.TCP_KEEPIDLE
+	keepAliveInterval = unix.TCP_KEEPINTVL
+	keepAliveCount    = unix.TCP_KEEPCNT
+	userTimeout       = unix.TCP_USER_TIMEOUT // in milliseconds
 
 	// checksPerTimeout is how many times per timeout limitRetransmission checks the peer. That is often
 	// enough to set the user timeout before the last retransmission within the timeout.

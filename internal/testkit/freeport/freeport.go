@@ -50,7 +50,7 @@ func reserveBound() (port int, release func() error, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	release = func() error { return syscall.Close(s) }
+	release = func() error { return closeSocket(s) }
 	// Set SO_REUSEADDR only after binding. Otherwise the kernel could pick a port that is already reserved.
 	if err := syscall.SetsockoptInt(s, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
 		return 0, nil, errors.Join(os.NewSyscallError("setsockopt", err), release())
@@ -63,7 +63,7 @@ func reserveBound() (port int, release func() error, err error) {
 }
 
 // reserveUnbound leaves the TCP port free. It picks one below the default ephemeral ranges of
-// Linux and macOS, and holds the UDP port of that number as a lock against other tests.
+// Linux, macOS and Windows, and holds the UDP port of that number as a lock against other tests.
 func reserveUnbound() (port int, release func() error, err error) {
 	const first, count, attempts = 10_000, 10_000, 100
 	for range attempts {
@@ -89,18 +89,18 @@ func checkFree(port int) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Close(s)
+	return closeSocket(s)
 }
 
 // bind returns a TCP socket that is bound to a port of 127.0.0.1. With 0, the kernel picks the port.
-func bind(port int) (socket int, err error) {
+func bind(port int) (socket descriptor, err error) {
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return 0, os.NewSyscallError("socket", err)
 	}
 	syscall.CloseOnExec(s)
 	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}); err != nil {
-		return 0, errors.Join(os.NewSyscallError("bind", err), syscall.Close(s))
+		return 0, errors.Join(os.NewSyscallError("bind", err), closeSocket(s))
 	}
 	return s, nil
 }

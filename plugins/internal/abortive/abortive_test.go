@@ -3,11 +3,12 @@
 package abortive
 
 import (
-	"errors"
 	"io"
 	"net"
 	"syscall"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 func TestCloseResetsTheConnection(t *testing.T) {
@@ -26,7 +27,7 @@ func TestCloseResetsTheConnection(t *testing.T) {
 	}
 	defer server.Close()
 	client.Close()
-	if _, err := io.ReadAll(server); !errors.Is(err, syscall.ECONNRESET) {
+	if _, err := io.ReadAll(server); !syserr.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
 }

@@ -4,11 +4,7 @@
 // goroutines in the plugin and the host, which costs more than several messages do.
 package coalesce
 
-import (
-	"time"
-
-	"golang.org/x/sys/unix"
-)
+import "time"
 
 const (
 	// sampleTime is how long the pacer measures a connection before it decides whether to pause.
@@ -45,9 +41,7 @@ func (p *Pacer) Wait() {
 		return
 	}
 	for d := time.Until(p.next); d > 0; d = time.Until(p.next) {
-		// time.Sleep would round up to a millisecond, in which a socket's buffer can fill.
-		timeout := unix.NsecToTimeval(int64(d))
-		_, _ = unix.Select(0, nil, nil, nil, &timeout) // fails only if a signal interrupts it
+		sleep(d)
 	}
 }
 

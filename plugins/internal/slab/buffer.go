@@ -5,12 +5,10 @@ package slab
 import (
 	"errors"
 	"io"
-	"net"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/plugins/internal/poison"
+	"github.com/longshore-go/longshore/plugins/internal/sockpoll"
 )
 
 // A Buffer reads from one connection into pooled memory. It is not safe for concurrent
@@ -35,10 +33,7 @@ type Buffer struct {
 
 	retired []span // byte ranges taken from earlier slabs and not yet lent or released
 
-	readFunc     func(fd uintptr) bool // the method readFD, stored to avoid allocating a closure per read
-	readableFunc func(fd uintptr) bool // the function readable, which Wait passes to raw.Read
-	readN        int                   // number of bytes that the last read returned
-	readErr      error                 // error of the last read
+	readSocket func() (int, error) // waits for input, makes room and reads once; nil if raw is nil
 }
 
 // A Claim is a buffer's share of a memory budget that several buffers use. Only slabs
@@ -60,10 +55,10 @@ func (noClaim) SetReading(bool)     {}
 // connection, an empty buffer holds no memory while it waits.
 func NewBuffer(source io.Reader) *Buffer {
 	b := &Buffer{source: source, nextSize: MinSize, maxSize: MaxSize, claim: noClaim{}}
-	b.readFunc, b.readableFunc = b.readFD, readable
 	if c, ok := source.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			b.raw = raw
+			b.readSocket = b.socketReader()
 		}
 	}
 	return b
@@ -115,7 +110,7 @@ func (b *Buffer) Wait() error {
 		return nil
 	}
 	b.retireIfEmpty()
-	return b.raw.Read(b.readableFunc)
+	return b.raw.Read(sockpoll.Readable)
 }
 
 // Fill waits for input and reads once. Call it when Bytes is too short. It obeys the
@@ -123,7 +118,7 @@ func (b *Buffer) Wait() error {
 // io.ErrUnexpectedEOF if bytes are still buffered. Other errors, such as net.ErrClosed,
 // come from the connection.
 func (b *Buffer) Fill() error {
-	// Call b.reserve before readFD does. It may wait for the memory budget, and waiting inside readFD
+	// Call b.reserve before readSocket does. It may wait for the memory budget, and waiting inside a raw read
 	// would prevent the connection from being closed.
 	if b.raw == nil || b.Buffered() > 0 {
 		if err := b.reserve(); err != nil {
@@ -132,13 +127,7 @@ func (b *Buffer) Fill() error {
 	}
 	b.claim.SetReading(true)
 	defer b.claim.SetReading(false)
-	if b.raw == nil {
-		b.readN, b.readErr = b.source.Read(b.slab.data[b.end:])
-	} else if err := b.raw.Read(b.readFunc); err != nil {
-		b.readN, b.readErr = 0, err
-	}
-	n, err := b.readN, b.readErr
-	b.readN, b.readErr = 0, nil
+	n, err := b.read()
 	if n > 0 {
 		b.recordRead(n)
 		return nil
@@ -149,40 +138,11 @@ func (b *Buffer) Fill() error {
 	return err
 }
 
-// readable reports whether a read would not wait.
-func readable(fd uintptr) bool {
-	fds := [1]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
-	for {
-		n, err := unix.Poll(fds[:], 0)
-		if !errors.Is(err, unix.EINTR) {
-			return n != 0 || err != nil
-		}
+func (b *Buffer) read() (int, error) {
+	if b.raw == nil {
+		return b.source.Read(b.slab.data[b.end:])
 	}
-}
-
-// readFD reads once. If no input is available, it gives up an empty slab and reports
-// false, which makes the caller wait.
-func (b *Buffer) readFD(fd uintptr) bool {
-	if b.readErr = b.reserve(); b.readErr != nil { // make room; this never waits, because Fill has already allocated any large slab
-		return true
-	}
-	for {
-		n, err := syscall.Read(int(fd), b.slab.data[b.end:])
-		switch {
-		case n > 0:
-			b.readN, b.readErr = n, nil
-		case errors.Is(err, syscall.EINTR):
-			continue
-		case errors.Is(err, syscall.EAGAIN):
-			b.retireIfEmpty()
-			return false
-		case err != nil:
-			b.readN, b.readErr = 0, &net.OpError{Op: "read", Err: err}
-		default:
-			b.readN, b.readErr = 0, io.EOF
-		}
-		return true
-	}
+	return b.readSocket()
 }
 
 // recordRead records a read of n bytes and adapts the size of the next slab.

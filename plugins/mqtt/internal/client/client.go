@@ -21,6 +21,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -284,7 +285,7 @@ func (c *Client) logConnected(l *Link) {
 }
 
 func (c *Client) detectFlapping(uptime time.Duration, err error) {
-	dropped := errors.Is(err, ErrLost) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	dropped := errors.Is(err, ErrLost) || syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE)
 	if uptime >= c.times.stable || !dropped {
 		c.shortLived = 0
 		return

@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/coder/websocket"
-	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
@@ -82,14 +81,6 @@ func rawOf(conn net.Conn) syscall.RawConn {
 		}
 	}
 	return nil
-}
-
-// limitUnsent stops the kernel from buffering megabytes that it cannot send yet. On a slow link, a ping or
-// a write would time out waiting for that data to drain. Data in flight is not limited.
-func limitUnsent(socket syscall.RawConn) {
-	_ = socket.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, writeChunk)
-	})
 }
 
 func startTLS(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn, error) {

@@ -105,6 +105,9 @@ func (w *writer) run(s socket, stall time.Duration, stop <-chan struct{}, progre
 		for chunk := range slices.Chunk(batch, writeChunk) {
 			_ = s.tcp.SetWriteDeadline(time.Now().Add(stall))
 			n, err := s.stream.Write(chunk)
+			if err != nil && s.raw != nil && !countsFailedWrites {
+				n = len(chunk) // the broker may get these packets, so they must not be reported as unsent
+			}
 			w.written.Add(uint64(n))
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"syscall"
 
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -21,7 +22,7 @@ func endOf(err error) (end outbox.End, code byte) {
 	switch {
 	case errors.Is(err, client.ErrLost), errors.Is(err, io.ErrUnexpectedEOF):
 		return outbox.EndByServer, 0
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE):
 		return outbox.EndReset, 0
 	}
 	return outbox.EndOther, 0

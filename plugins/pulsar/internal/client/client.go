@@ -99,7 +99,11 @@ func (c *Client) open(address Address) error {
 	}
 	o.Authentication, c.Admin = login, newAdmin(login)
 	c.Client, err = lib.NewClient(o)
-	return err
+	if err != nil {
+		return err
+	}
+	c.events.sockets.attach(c.Client)
+	return nil
 }
 
 // redial sends requests while there is no connection, because the library dials only on demand.
@@ -114,6 +118,10 @@ func (c *Client) redial() {
 		}
 	}
 }
+
+// ResetConnections closes all connections and discards their unsent data. Consumers and producers
+// then reconnect.
+func (c *Client) ResetConnections() error { return c.events.sockets.reset() }
 
 // Context is canceled at shutdown, or when brokers reject the first connection.
 // Its cause gives the reason.

@@ -94,10 +94,7 @@ func (o *observer) onDialed(fields liblog.Fields) {
 	if local == nil || remote == nil {
 		return
 	}
-	fd, id, found := o.sockets.add(local, remote)
-	if found && o.frozen.avoids(remote.Host) && o.link.Up() {
-		_ = endInput(fd, id) // if this fails, the handshake times out instead
-	}
+	o.sockets.add(local, remote, func() bool { return o.frozen.avoids(remote.Host) && o.link.Up() })
 }
 
 func (o *observer) onConnectFailure(text string, fields liblog.Fields) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 // Backoff after a failed accept. The usual cause is a lack of file descriptors, so an
@@ -55,7 +56,7 @@ func (p *Peering) accept() {
 func (p *Peering) logAcceptError(err error) {
 	p.logLimited(&p.limiters.accept, func(times int) {
 		fix := "check the operating system's error"
-		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		if syserr.Is(err, syscall.EMFILE, syscall.ENFILE) {
 			fix = "raise the limit of open files, or lower max_peers"
 		}
 		p.log.Warn("cannot accept connections", "address", p.listener.address.String(), "reason", unwrapNetError(err).Error(), "fix", fix, "times", times)

@@ -107,25 +107,6 @@ func isHost(host string) bool {
 	return !strings.ContainsAny(host, " \t\r\n/\\@?#*:[]")
 }
 
-func parseIPC(text, path string) (Address, error) {
-	refuse := func(reason, fix string) (Address, error) {
-		return Address{}, &AddressError{Text: text, Reason: reason, Fix: fix}
-	}
-	switch {
-	case path == "" || strings.HasSuffix(path, "/"):
-		return refuse("the file name is missing", "write ipc:///path/of/the/socket")
-	case path == wildcard:
-		return refuse("wildcard paths are not supported", "write ipc:///path/of/the/socket")
-	case strings.HasPrefix(path, "@"):
-		return refuse("abstract sockets are not supported, because any local user can open them", "use a file in a restricted directory")
-	case strings.ContainsRune(path, 0):
-		return refuse("the path contains a zero byte", "remove it")
-	case len(path) > maxPath:
-		return refuse(fmt.Sprintf("the path has %d bytes; the limit is %d", len(path), maxPath), "use a shorter path, or one relative to the working directory")
-	}
-	return Address{Network: IPC, Path: path}, nil
-}
-
 // String formats the address in ZeroMQ notation, with * for all interfaces.
 func (a Address) String() string {
 	switch {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/plugins/internal/sockpoll"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -42,10 +43,16 @@ func (p *Peer) HandlePing(body []byte) error {
 	if p.ttl.Swap(int64(ttl)) != int64(ttl) && p.wakeWatcher != nil {
 		monitor.Signal(p.wakeWatcher)
 	}
-	if !p.Out.PushCommand(zmtp.AppendPong(nil, context)) && !p.mayHaveBacklog() {
+	if !p.pushHeartbeat(zmtp.AppendPong(nil, context)) && !p.mayHaveBacklog() {
 		return errHeartbeatsUnread
 	}
 	return nil
+}
+
+// pushHeartbeat queues a PING or PONG, and reports false if too many are queued. A peer that has closed its
+// socket answers with a reset, so it is sent nothing if that would discard its unread messages.
+func (p *Peer) pushHeartbeat(frame []byte) bool {
+	return resetDiscardsInput && p.HungUp() || p.Out.PushCommand(frame)
 }
 
 // HandlePong records the answer to one of our PINGs. The PONG echoes the PING's context
@@ -69,8 +76,8 @@ func (p *Peer) mayHaveBacklog() bool {
 // HungUp asks the kernel whether the connection is closed, half-closed or broken, even
 // if data is still unread. It cannot detect a machine that has silently disappeared.
 func (p *Peer) HungUp() bool {
-	events, err := poll(p.Conn.NetConn(), pollHungUp)
-	return err != nil || events&pollHungUp != 0
+	hungUp, err := poll(p.Conn.NetConn(), sockpoll.HungUp)
+	return err != nil || hungUp
 }
 
 // watchState is the watcher's state for one peer.
@@ -159,7 +166,7 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 		if now.Sub(w.lastPing) >= heartbeat {
 			w.lastPing = now
 			ping := zmtp.AppendPing(nil, maxMissedHeartbeats*heartbeat, binary.AppendUvarint(nil, peer.Out.Written()))
-			if !peer.Out.PushCommand(ping) && !peer.mayHaveBacklog() {
+			if !peer.pushHeartbeat(ping) && !peer.mayHaveBacklog() {
 				return next, errHeartbeatsUnread
 			}
 		}
@@ -175,7 +182,7 @@ func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbi
 	seen := w.lastSeen(peer)
 	if now.Sub(seen) >= limit {
 		// Backpressure may have kept us from reading bytes that arrived in time.
-		if events, err := poll(peer.Conn.NetConn(), pollReadable); err != nil || events == 0 {
+		if readable, err := poll(peer.Conn.NetConn(), sockpoll.Readable); err != nil || !readable {
 			return next, fmt.Errorf("heartbeat timed out after %v", limit)
 		}
 		w.lastSignOfLife, seen = now, now

@@ -64,7 +64,7 @@ func (p *Peer) KeepAlive(d time.Duration, pingBuffered bool) {
 	case !ipc || !p.Conn.AcceptsPongs():
 		return
 	}
-	_ = p.Out.PushCommand(zmtp.AppendPong(nil, nil)) // if the command queue is full, it already holds PONGs
+	_ = p.pushHeartbeat(zmtp.AppendPong(nil, nil)) // if the command queue is full, it already holds PONGs
 }
 
 func (p *Peer) hasPinged() bool {

@@ -13,16 +13,17 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // listener is a listening TCP or ipc socket.
 type listener struct {
 	net.Listener
-	address   Address     // the bound address, with the actual port
-	ephemeral bool        // the system chose the port
-	file      *socketFile // the socket file; nil for TCP
-	once      sync.Once
+	address    Address      // the bound address, with the actual port
+	ephemeral  bool         // the system chose the port
+	removeFile func() error // removes the socket file; nil for TCP
+	once       sync.Once
 }
 
 // listen opens a listener on the address a. For port 0, it first tries the port saved in the resume state,
@@ -54,8 +55,8 @@ func listen(ctx context.Context, a Address, resume []byte, log *slog.Logger) (*l
 	return l, nil
 }
 
-// listenTCP listens on a TCP address. Package net sets SO_REUSEADDR, so lingering
-// connections of an earlier process do not block the port.
+// listenTCP listens on a TCP address. Lingering connections of an earlier process do not
+// block the port: package net sets SO_REUSEADDR, and Windows does not need it.
 func listenTCP(ctx context.Context, a Address) (*listener, *core.Fault) {
 	network, address := a.netArgs()
 	l, err := new(net.ListenConfig).Listen(ctx, network, address)
@@ -94,8 +95,8 @@ func previousPort(resume []byte) uint16 {
 // process's new file could get the same inode and be mistaken for ours.
 func (l *listener) close(log *slog.Logger) {
 	l.once.Do(func() {
-		if l.file != nil {
-			if err := l.file.remove(); err != nil {
+		if l.removeFile != nil {
+			if err := l.removeFile(); err != nil {
 				log.Warn("cannot remove the socket file", "address", l.address.String(), "reason", err.Error())
 			}
 		}
@@ -110,11 +111,11 @@ func listenFault(a Address, err error) *core.Fault {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		f.Code, f.Transient, fix = core.FaultCanceled, true, "start again"
-	case errors.Is(err, syscall.EADDRINUSE):
+	case syserr.Is(err, syscall.EADDRINUSE):
 		f.Code, f.Transient, fix = core.FaultConflict, true, "stop the program that listens there, or use another address"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case syserr.Is(err, syscall.EADDRNOTAVAIL):
 		f.Code, fix = core.FaultInvalid, "use an address of this machine, or * for all of them"
-	case errors.Is(err, os.ErrPermission):
+	case errors.Is(err, os.ErrPermission), syserr.Is(err, syscall.EACCES):
 		f.Code, fix = core.FaultDenied, "use an address that this user may listen on"
 	case errors.As(err, &lookup):
 		f.Code, fix = core.FaultNotFound, "use a name or IP of this machine, or * for all of them"

@@ -6,33 +6,22 @@ import (
 	"errors"
 	"net"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
-// pollReadable is the mask of poll events for unread bytes or a closed connection.
-const pollReadable = unix.POLLIN | pollHungUp
-
-// poll returns those of the given events that are pending on nc, without blocking.
-func poll(nc net.Conn, events int16) (int16, error) {
-	var got int16
-	err := withFD(nc, func(fd int) error {
-		for {
-			fds := []unix.PollFd{{Fd: int32(fd), Events: events}}
-			if _, err := unix.Poll(fds, 0); !errors.Is(err, unix.EINTR) {
-				got = fds[0].Revents
-				return err
-			}
-		}
+// poll returns what a function of package sockpoll reports for nc. It fails if nc is closed.
+func poll(nc net.Conn, ask func(fd uintptr) bool) (answer bool, err error) {
+	err = withFD(nc, func(fd int) error {
+		answer = ask(uintptr(fd))
+		return nil
 	})
-	return got, err
+	return answer, err
 }
 
 // peek returns up to limit unread bytes without consuming them or waiting.
 func peek(nc net.Conn, limit int) []byte {
 	buf, n := make([]byte, limit), 0
 	_ = withFD(nc, func(fd int) (err error) { // the error is ignored, because the next real read reports it
-		n, _, err = unix.Recvfrom(fd, buf, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+		n, err = peekFD(fd, buf)
 		return err
 	})
 	return buf[:max(n, 0)]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
@@ -89,7 +90,7 @@ func (p *Peering) closePeer(peer *Peer, cause error) {
 
 // isDisconnect reports whether err is an ordinary end of a connection.
 func isDisconnect(err error) bool {
-	return err == nil || errors.Is(err, ErrDisconnected) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return err == nil || errors.Is(err, ErrDisconnected) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE)
 }
 
 // logHandshakeFailure logs a failed handshake, except for port probes and during

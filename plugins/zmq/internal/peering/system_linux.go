@@ -12,9 +12,6 @@ import (
 // maxPath is the maximum length of a socket path: 108 bytes, less the terminating zero.
 const maxPath = 107
 
-// pollHungUp is the mask of poll events for a connection that is closed, half-closed or broken.
-const pollHungUp = unix.POLLRDHUP | unix.POLLHUP | unix.POLLERR
-
 // peerPID returns the process id of the peer, or 0 if it is unknown.
 func peerPID(nc *net.UnixConn) int {
 	pid := 0

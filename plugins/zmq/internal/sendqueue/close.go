@@ -81,9 +81,8 @@ func (q *Queue) AwaitRead(ctx context.Context, maxStall time.Duration) error {
 // queue or in the kernel's send buffer. A busy libzmq peer discards the unread bytes of a closed ipc
 // connection, and the kernel soon gives up on those of a closed TCP connection.
 func (q *Queue) Unread() bool {
-	const fin = 1 // TCP counts a half-close as one byte
 	queued, _ := q.Depth()
-	return queued > 0 || q.Written() > 0 && q.unacked() > fin
+	return queued > 0 || q.Written() > 0 && q.kernelHoldsBytes()
 }
 
 // Err returns the write error or Abort cause that ended the queue, or nil.
@@ -226,14 +225,6 @@ func (q *Queue) DropShared() int {
 func (q *Queue) Progress() int64 {
 	unacked := q.unacked()
 	return int64(q.Written()) - int64(unacked)
-}
-
-// unacked returns how many bytes wait in the kernel's send buffer, or 0 if that is unknown.
-func (q *Queue) unacked() (n int) {
-	if q.raw != nil {
-		_ = q.raw.Control(func(fd uintptr) { n = unackedBytes(int(fd)) }) // fails only if the connection is closed
-	}
-	return n
 }
 
 // Written returns the total number of message bytes written.

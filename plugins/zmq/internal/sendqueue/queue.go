@@ -107,8 +107,9 @@ type Queue struct {
 	done    chan struct{} // closed when the writer exits
 
 	// Used only by the writer goroutine.
-	batch     writeBatch
-	toConfirm []Ticket
+	batch       writeBatch
+	writeSocket func() (int, error) // writes part of the batch; nil if raw is nil
+	toConfirm   []Ticket
 }
 
 // New returns a queue for nc and starts its writer, which runs until Abort. The queue
@@ -128,7 +129,9 @@ func New(nc net.Conn, l Limits) *Queue {
 	if sc, ok := nc.(syscall.Conn); ok {
 		q.raw, _ = sc.SyscallConn()
 	}
-	q.batch.init()
+	if q.raw != nil {
+		q.writeSocket = q.socketWriter()
+	}
 	go q.run()
 	return q
 }

@@ -2,13 +2,6 @@
 
 package sendqueue
 
-import (
-	"errors"
-	"io"
-
-	"golang.org/x/sys/unix"
-)
-
 // Limits on one batch. They are small because messages in a batch cannot be dropped or
 // rerouted if the peer stops reading.
 const (
@@ -22,33 +15,6 @@ type writeBatch struct {
 	backing      [][]byte // the backing array of segments, kept for reuse
 	commands     []byte   // the first segment, if the batch has commands
 	commandBytes int      // command bytes not written yet
-
-	// The callback for RawConn.Write, and its results.
-	tryWrite func(fd uintptr) bool
-	n        int
-	err      error
-}
-
-// init creates the write callback once, to avoid allocating a closure per write.
-func (w *writeBatch) init() {
-	w.tryWrite = func(fd uintptr) bool {
-		w.n, w.err = writeTo(int(fd), w.segments)
-		return !errors.Is(w.err, unix.EAGAIN)
-	}
-}
-
-// writeTo writes as many of the segments' bytes as the kernel accepts without blocking.
-func writeTo(fd int, segments [][]byte) (n int, err error) {
-	for {
-		if len(segments) == 1 {
-			n, err = unix.Write(fd, segments[0])
-		} else {
-			n, err = unix.Writev(fd, segments)
-		}
-		if !errors.Is(err, unix.EINTR) {
-			return max(n, 0), err
-		}
-	}
 }
 
 // add appends e to the batch. If contiguous is true, e.head directly follows the last
@@ -177,18 +143,10 @@ const idleCommandCap = 512
 
 // writeOnce blocks until it has written at least part of the batch.
 func (q *Queue) writeOnce() (int, error) {
-	w := &q.batch
 	if q.raw == nil {
-		return q.nc.Write(w.segments[0])
+		return q.nc.Write(q.batch.segments[0])
 	}
-	w.n, w.err = 0, nil
-	if err := q.raw.Write(w.tryWrite); err != nil {
-		return 0, err // the connection is closed, or Abort interrupted the write
-	}
-	if w.n == 0 && w.err == nil {
-		return 0, io.ErrShortWrite
-	}
-	return w.n, w.err
+	return q.writeSocket()
 }
 
 // advance records that n bytes were written and confirms the completed messages.

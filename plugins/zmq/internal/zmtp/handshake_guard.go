@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/go-zeromq/zmq4"
+
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 // The layout of the greeting (RFC 23, "The Greeting"): a 10-byte signature, a 2-byte
@@ -160,7 +162,7 @@ func (g *handshakeGuard) readGreeting() error {
 		}
 		switch {
 		case err == nil || got == greetingLen:
-		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		case errors.Is(err, io.EOF), syserr.Is(err, syscall.ECONNRESET):
 			// On a mechanism mismatch, libzmq disconnects after sending at most its
 			// signature.
 			stage := StageMechanism

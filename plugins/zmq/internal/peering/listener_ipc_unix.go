@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package peering
 
 import (
@@ -10,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -95,7 +98,7 @@ func bindIPC(ctx context.Context, a Address) (*listener, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	return &listener{Listener: l, address: a, file: &socketFile{path: a.Path, id: fileIDOf(fi)}}, nil
+	return &listener{Listener: l, address: a, removeFile: (&socketFile{path: a.Path, id: fileIDOf(fi)}).remove}, nil
 }
 
 // removeStale removes the socket file if no process listens on it.
@@ -150,14 +153,6 @@ func (f *socketFile) unlink() error {
 	return err
 }
 
-func fileIDOf(fi fs.FileInfo) fileID {
-	st, ok := fi.Sys().(*syscall.Stat_t)
-	if !ok {
-		return fileID{}
-	}
-	return fileID{device: uint64(st.Dev), inode: st.Ino} //nolint:unconvert // the device is an int32 on macOS
-}
-
 func conflictFault(a Address, reason, fix string) *core.Fault {
 	return &core.Fault{
 		Code:        core.FaultConflict,
@@ -176,4 +171,31 @@ func ipcFault(a Address, err error) *core.Fault {
 		}
 	}
 	return listenFault(a, err)
+}
+
+func fileIDOf(fi fs.FileInfo) fileID {
+	st, ok := fi.Sys().(*syscall.Stat_t)
+	if !ok {
+		return fileID{}
+	}
+	return fileID{device: uint64(st.Dev), inode: st.Ino} //nolint:unconvert // the device is an int32 on macOS
+}
+
+func parseIPC(text, path string) (Address, error) {
+	refuse := func(reason, fix string) (Address, error) {
+		return Address{}, &AddressError{Text: text, Reason: reason, Fix: fix}
+	}
+	switch {
+	case path == "" || strings.HasSuffix(path, "/"):
+		return refuse("the file name is missing", "write ipc:///path/of/the/socket")
+	case path == wildcard:
+		return refuse("wildcard paths are not supported", "write ipc:///path/of/the/socket")
+	case strings.HasPrefix(path, "@"):
+		return refuse("abstract sockets are not supported, because any local user can open them", "use a file in a restricted directory")
+	case strings.ContainsRune(path, 0):
+		return refuse("the path contains a zero byte", "remove it")
+	case len(path) > maxPath:
+		return refuse(fmt.Sprintf("the path has %d bytes; the limit is %d", len(path), maxPath), "use a shorter path, or one relative to the working directory")
+	}
+	return Address{Network: IPC, Path: path}, nil
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package client
 
 import (
@@ -11,12 +13,9 @@ import (
 	"strconv"
 	"sync"
 
+	lib "github.com/apache/pulsar-client-go/pulsar"
 	"golang.org/x/sys/unix"
 )
-
-// ResetConnections closes all connections and discards their unsent data. Consumers and producers
-// then reconnect.
-func (c *Client) ResetConnections() error { return c.events.sockets.reset() }
 
 // sockets makes the library's connections discard their unsent data when they close. Otherwise the
 // kernel keeps sending it, and old publishes arrive when a network partition heals.
@@ -35,9 +34,20 @@ type socketID struct {
 	localPort, remotePort int
 }
 
-// add sets up a new connection to discard unsent data on close, and returns its descriptor. The library
-// cannot close the connection during the call.
-func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID, found bool) {
+// attach does nothing, because descriptors can be found without the library's help.
+func (*sockets) attach(lib.Client) {}
+
+// add sets up a new connection to discard unsent data on close, and ends it if unwanted reports true.
+// The library cannot close the connection during the call.
+func (s *sockets) add(local *net.TCPAddr, remote *url.URL, unwanted func() bool) {
+	fd, id, found := s.find(local, remote)
+	if found && unwanted() {
+		_ = endInput(fd, id) // if this fails, the handshake times out instead
+	}
+}
+
+// find records a new connection's descriptor, and makes it discard unsent data on close.
+func (s *sockets) find(local *net.TCPAddr, remote *url.URL) (fd int, id socketID, found bool) {
 	remotePort, _ := strconv.Atoi(remote.Port()) // the port is valid, because the library has dialed it
 	id = socketID{local.IP.String(), local.Port, remotePort}
 	s.mu.Lock()

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package client
 
 import (
@@ -27,7 +29,7 @@ func connectPair(t *testing.T, s *sockets) (ours, theirs net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { theirs.Close() })
-	s.add(ours.LocalAddr().(*net.TCPAddr), &url.URL{Host: l.Addr().String()})
+	s.add(ours.LocalAddr().(*net.TCPAddr), &url.URL{Host: l.Addr().String()}, func() bool { return false })
 	return ours, theirs
 }
 

@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sockpoll
+
+import "golang.org/x/sys/unix"
+
+const pollHungUp = unix.POLLRDHUP | unix.POLLHUP | unix.POLLERR
