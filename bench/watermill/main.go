@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 // Command watermill measures watermill's router or publisher, and prints messages per second
 // and CPU nanoseconds per message. It is a module of its own to keep watermill out of
 // longshore's dependencies.

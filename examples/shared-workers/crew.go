@@ -10,6 +10,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"runtime"
 	"sync"
 	"syscall"
 
@@ -72,7 +73,9 @@ func (c *crew) start(name string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	w := exec.CommandContext(c.ctx, self, string(c.url), name)
-	w.Cancel = func() error { return w.Process.Signal(syscall.SIGTERM) }
+	if runtime.GOOS != "windows" { // Windows cannot send SIGTERM, so there the worker is killed
+		w.Cancel = func() error { return w.Process.Signal(syscall.SIGTERM) }
+	}
 	w.Stderr = os.Stderr
 	out, err := w.StdoutPipe()
 	if err != nil {

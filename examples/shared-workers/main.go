@@ -142,7 +142,7 @@ func worker(ctx context.Context, url mqtt.URL, name string) error {
 	}
 	defer func() { _ = j.Close() }()
 	h := host.New(host.WithJournal(j))
-	work(h, url, name, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
+	work(h, url, name, crash)
 	stop, err := serve(ctx, h)
 	if err != nil {
 		return err
@@ -151,6 +151,13 @@ func worker(ctx context.Context, url mqtt.URL, name string) error {
 	<-ctx.Done()
 	stop()
 	return nil
+}
+
+// crash kills this process.
+func crash() {
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		_ = self.Kill()
+	}
 }
 
 // work declares a worker.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 // Package compat_test checks that today's code reads the files of earlier releases.
 //
 // Each directory in testdata/releases was written by that release's own code; see make

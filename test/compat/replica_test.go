@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration && history
+//go:build integration && history && unix
 
 package compat_test
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration && emulation
+//go:build integration && emulation && unix
 
 package e2e
 

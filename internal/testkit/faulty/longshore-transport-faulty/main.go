@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 // Command longshore-transport-faulty is a test plugin that keeps durable queues in a
 // directory. It was written from docs/internals/protocol.md alone, with gRPC and the generated
 // messages but without the SDK or go-plugin. It follows the protocol unless the setting
