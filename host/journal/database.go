@@ -7,11 +7,12 @@ import (
 	"database/sql"
 	"errors"
 	"io/fs"
-	"net/url"
 	"sync"
 	"time"
 
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // readWrite holds the options of a connection that writes. They forbid creating the
@@ -20,6 +21,9 @@ import (
 // fullfsync is needed on macOS, where a plain fsync does not reach the disk.
 const readWrite = "mode=rw&_pragma=cache_size(-8192)&_pragma=journal_size_limit(67108864)" +
 	"&_pragma=wal_autocheckpoint(8192)&_pragma=temp_store(memory)&_pragma=fullfsync(on)"
+
+// immutable is the option of a connection that neither opens nor creates the write-ahead log.
+const immutable = "&immutable=1"
 
 // The timeout and polling interval while another process is writing. SQLite's own busy
 // handler backs off to 100 ms, and then keeps missing the short gaps between a busy
@@ -55,14 +59,13 @@ type database struct {
 
 // connect opens the file at an absolute path.
 func connect(path, options string) (*database, error) {
-	uri := url.URL{Scheme: "file", Path: path, RawQuery: options}
-	pool, err := sql.Open("sqlite", uri.String())
+	pool, err := sql.Open("sqlite", osfile.URI(path, options))
 	if err != nil {
 		return nil, err
 	}
 	var conn *sql.Conn
 	err = retryWhileBusy(context.Background(), func() (err error) {
-		conn, err = pool.Conn(context.Background())
+		conn, err = openConn(pool, path, options)
 		return err
 	})
 	if err != nil {

@@ -45,7 +45,7 @@
 // A journal at PATH also uses PATH-wal, PATH-shm and PATH.lock. Only the owner can read
 // the files of a new journal. After a crash, PATH-wal holds the latest retries, so move or
 // copy it together with PATH. The file reuses the space of removed entries but does not
-// shrink.
+// shrink. On Windows, the system and administrators can read the files too.
 //
 // Claims and removals need disk space too. On Linux, an open journal reserves it with fallocate:
 // up to 16 MiB in PATH-wal, and up to about 32 MiB in an unlinked file, which it gives back when the

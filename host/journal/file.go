@@ -8,12 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 const (
-	ownerOnly = 0o600
 	// minFileSize is SQLite's smallest page size. SQLite would treat some shorter files
 	// as empty and overwrite them.
 	minFileSize = 512
@@ -25,8 +26,12 @@ const (
 // create makes an empty file unless one exists. It must not open an existing file, because closing
 // any descriptor of a file drops this process's SQLite locks on that file.
 func create(path string) error {
-	if _, name := filepath.Split(path); name == "" {
+	_, name := filepath.Split(path)
+	if name == "" {
 		return errors.New("the path names a directory: add a file name, such as retries.db")
+	}
+	if err := osfile.CheckName(name); err != nil {
+		return fmt.Errorf("the name %w: use a name such as retries.db", err)
 	}
 	if _, err := os.Lstat(path); err == nil {
 		return nil
@@ -34,13 +39,13 @@ func create(path string) error {
 	if err := checkNoLog(path); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, ownerOnly)
+	f, err := osfile.OpenPrivate(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	switch {
 	case errors.Is(err, fs.ErrExist):
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: create the directory %s", errors.Unwrap(err), filepath.Dir(path))
-	case errors.Is(err, unix.ENOSPC):
+	case syserr.Is(err, syscall.ENOSPC):
 		return err
 	case err != nil:
 		return fmt.Errorf("%w: use a directory that this user can write to", errors.Unwrap(err))
@@ -78,14 +83,14 @@ func resolveWritablePath(path string) (string, error) {
 	}
 	dir := filepath.Dir(path)
 	for _, name := range []string{path, path + "-wal", path + "-shm", path + lockSuffix, dir} {
-		info, err := os.Stat(name)
+		info, err := osfile.Stat(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return "", err
 		case name != dir && !info.Mode().IsRegular():
 			return "", fmt.Errorf("%s is not a regular file: use a path such as retries.db", name)
-		case info.Mode()&0o222 == 0 || isWriteDenied(unix.Access(name, unix.W_OK)): // check the mode too, because Access always succeeds for root
+		case hasReadOnlyMode(info) || isWriteDenied(osfile.Writable(name)): // check the mode too, because Writable always succeeds for root
 			return "", fmt.Errorf("%s is read-only for this user: make it writable, or run as its owner", name)
 		}
 	}
@@ -93,7 +98,7 @@ func resolveWritablePath(path string) (string, error) {
 }
 
 func isWriteDenied(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
+	return errors.Is(err, fs.ErrPermission) || syserr.Is(err, syscall.EROFS)
 }
 
 // inspectFile returns a file's schema version without modifying the file. It checks the
@@ -108,7 +113,7 @@ func inspectFile(path string, checkSize int64) (version int, err error) {
 	}
 	options := fmt.Sprintf("mode=ro&_pragma=busy_timeout(%d)", busyTimeout.Milliseconds())
 	if _, err := os.Stat(path + "-wal"); err != nil {
-		options += "&immutable=1" // otherwise SQLite creates a -wal file, even beside a file that is then refused
+		options += immutable // otherwise SQLite creates a -wal file, even beside a file that is then refused
 	}
 	d, err := connect(path, options)
 	if err != nil {

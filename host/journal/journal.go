@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -56,7 +57,7 @@ func open(path string) (*Journal, error) {
 	}
 	version, err := inspectFile(path, maxCheckedSize)
 	if err == nil && version == 0 {
-		err = os.Chmod(path, ownerOnly) // SQLite gives its other files the same mode
+		err = osfile.MakePrivate(path) // the -wal and -shm files get the same permissions
 	}
 	if err != nil {
 		return nil, err

@@ -9,7 +9,8 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/longshore-go/longshore/internal/base/filelock"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 const (
@@ -25,13 +26,13 @@ const (
 // plugins do not inherit it. The lock file is never removed, because two hosts could
 // then lock different files of the same name.
 func lockHost(path string) (*os.File, error) {
-	f, err := os.OpenFile(path+lockSuffix, os.O_RDWR|os.O_CREATE, ownerOnly)
+	f, err := osfile.OpenPrivate(path+lockSuffix, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}
 	deadline := time.Now().Add(lockWait)
 	for {
-		err := flock(f, unix.LOCK_EX)
+		err := tryLock(f, filelock.Exclusive)
 		if err == nil {
 			return f, nil
 		}
@@ -51,7 +52,7 @@ func hostRunning(path string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err = flock(f, unix.LOCK_SH); errors.Is(err, ErrInUse) {
+	if err = tryLock(f, filelock.Shared); errors.Is(err, ErrInUse) {
 		return true, f.Close()
 	}
 	return false, errors.Join(err, unlock(f))
@@ -59,11 +60,11 @@ func hostRunning(path string) (bool, error) {
 
 // unlock releases the lock before closing f, because a child process shares the lock
 // between fork and exec.
-func unlock(f *os.File) error { return errors.Join(flock(f, unix.LOCK_UN), f.Close()) }
+func unlock(f *os.File) error { return errors.Join(filelock.Unlock(f), f.Close()) }
 
-func flock(f *os.File, how int) error {
-	err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+func tryLock(f *os.File, kind filelock.Kind) error {
+	err := filelock.Try(f, kind)
+	if errors.Is(err, filelock.ErrLocked) {
 		return ErrInUse
 	}
 	if err != nil {
@@ -82,7 +83,7 @@ func clearUnusedLock(path string) error {
 	if err != nil {
 		return err
 	}
-	if err = flock(f, unix.LOCK_SH); errors.Is(err, ErrInUse) {
+	if err = tryLock(f, filelock.Shared); errors.Is(err, ErrInUse) {
 		return f.Close()
 	}
 	return errors.Join(err, f.Truncate(0), unlock(f))

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // maxLogRoom is the maximum disk space reserved for the write-ahead log, in bytes. That is two pages for each
@@ -56,15 +58,15 @@ func (d *database) openReserve() (err error) {
 	if err := d.queryRow("SELECT page_size, page_size * page_count FROM pragma_page_size, pragma_page_count", nil, &r.pageSize, &r.size); err != nil {
 		return err
 	}
-	if r.log, err = os.OpenFile(d.path+"-wal", os.O_WRONLY, 0); err != nil { // safe to open, because SQLite holds no locks on this file
+	if r.log, err = osfile.OpenFile(d.path+"-wal", os.O_WRONLY, 0); err != nil { // safe to open, because SQLite holds no locks on this file
 		return err
 	}
-	if r.growth, err = os.CreateTemp(filepath.Dir(d.path), ".reserve"); err != nil {
+	if r.growth, err = osfile.CreateUnnamed(filepath.Dir(d.path), ".reserve"); err != nil {
 		return errors.Join(err, r.log.Close())
 	}
 	d.reserve = &r
 	d.refillReserve(forAdding)
-	return os.Remove(r.growth.Name())
+	return nil
 }
 
 func (r *reserve) close() error {

@@ -7,13 +7,13 @@ import (
 	"database/sql"
 	"encoding/hex"
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -46,7 +46,7 @@ func (s *sqliteSource) begin(ctx context.Context, path string) (err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
-	if s.db, err = sql.Open("sqlite", (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&_pragma=busy_timeout(10000)"}).String()); err != nil {
+	if s.db, err = sql.Open("sqlite", osfile.URI(path, "mode=ro&_pragma=busy_timeout(10000)")); err != nil {
 		return err
 	}
 	s.tx, err = s.db.BeginTx(ctx, nil)

@@ -6,15 +6,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -125,10 +124,10 @@ func (e *endpoint) ensureFile(ctx context.Context, path string) error {
 
 // fileReady reports whether readers can open the stream without creating it first.
 func (e *endpoint) fileReady(path string) (bool, error) {
-	fi, err := os.Stat(path)
+	fi, err := osfile.Stat(path)
 	switch {
 	case err == nil && fi.IsDir():
-		return false, &fs.PathError{Op: "open", Path: path, Err: unix.EISDIR}
+		return false, &fs.PathError{Op: "open", Path: path, Err: syscall.EISDIR}
 	case err == nil:
 		return fi.Size() >= format.HeaderSize || e.settings.ExistingOnly, nil
 	case !errors.Is(err, fs.ErrNotExist):

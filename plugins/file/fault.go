@@ -8,10 +8,10 @@ import (
 	"errors"
 	"io/fs"
 	"strconv"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -73,16 +73,18 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	case is[*writer.DamagedError](err):
 		f.Code = core.FaultInvalid
 		return core.Diagnostic{Path: "path", Fix: "repair the file or use another one; nothing was written to this one"}
-	case errors.Is(err, unix.EISDIR):
+	case syserr.Is(err, syscall.EISDIR):
 		f.Code = core.FaultInvalid
 		return core.Diagnostic{Path: "path", Fix: "add the name of the file, as in orders.ss"}
 	case errors.Is(err, fs.ErrNotExist):
 		f.Code = core.FaultNotFound
 		return core.Diagnostic{Path: "path", Fix: "create the missing file or directory"}
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, unix.EROFS):
+	case errors.Is(err, fs.ErrPermission), syserr.Is(err, syscall.EROFS):
 		f.Code = core.FaultDenied
 		return core.Diagnostic{Path: "path", Fix: "give this user read and write access to the file and its directory"}
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), errors.Is(err, unix.EFBIG):
+	case syserr.Is(err, syscall.ETXTBSY):
+		return core.Diagnostic{Path: "path", Fix: "close the other program that has the file open"}
+	case syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG):
 		f.Code = core.FaultExhausted
 		if is[*writer.WriteError](err) {
 			return core.Diagnostic{Fix: "free disk space; publishing then resumes automatically"}

@@ -6,10 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/position"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
@@ -161,7 +161,7 @@ func positionFault(op, path string, err error) *core.Fault {
 	if len(f.Diagnostics) > 0 && f.Diagnostics[0].Path == "group" || is[*position.RecreatedError](err) {
 		return f
 	}
-	if errors.Is(err, unix.ENOTDIR) {
+	if syserr.Is(err, syscall.ENOTDIR) {
 		f.Code = core.FaultInvalid
 	}
 	f.Message = op

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
@@ -29,11 +30,13 @@ func validateSettings(s *settings.Settings) []core.Diagnostic {
 		problems = append(problems, core.Diagnostic{Path: path, Message: fmt.Sprintf(format, args...), Fix: fix})
 	}
 	base := filepath.Base(s.Path)
-	switch {
+	switch nameErr := osfile.CheckName(base); {
 	case strings.ContainsRune(s.Path, 0):
 		add("path", "remove the NUL byte", "%q is not a valid path", s.Path)
-	case strings.HasSuffix(s.Path, string(filepath.Separator)), base == ".", base == "..":
+	case strings.HasSuffix(filepath.ToSlash(s.Path), "/"), base == ".", base == "..":
 		add("path", "add the name of the file, as in orders.ss", "%q is a directory", s.Path)
+	case nameErr != nil:
+		add("path", "use another name, such as orders.ss", "%q %v", base, nameErr)
 	case len(base) > maxFileName:
 		add("path", fmt.Sprintf("use at most %d bytes", maxFileName), "the file name has %d bytes", len(base))
 	}

@@ -11,12 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
@@ -74,7 +75,7 @@ func checkBind(ctx context.Context, bind string) error {
 	// Package net takes an empty host or port where ZeroMQ takes *.
 	l, err := new(net.ListenConfig).Listen(ctx, network, strings.ReplaceAll(address, "*", ""))
 	switch {
-	case errors.Is(err, unix.EADDRINUSE):
+	case syserr.Is(err, syscall.EADDRINUSE):
 		return inUseWarning(err)
 	case err != nil:
 		return fmt.Errorf("%w; set settings.bind to a local address that this user may listen on", err)
@@ -93,7 +94,7 @@ func checkSocketFile(ctx context.Context, path string) error {
 	case err == nil:
 		_ = conn.Close() // a close error does not matter, because nothing was sent
 		return inUseWarning(fmt.Errorf("another process is listening on %s", path))
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ECONNREFUSED): // the service replaces a stale file
+	case errors.Is(err, fs.ErrNotExist), syserr.Is(err, syscall.ECONNREFUSED): // the service replaces a stale file
 		return checkDirectory(filepath.Dir(path))
 	default:
 		return fmt.Errorf("%w; check the path's permissions, or correct settings.bind", err)
@@ -138,7 +139,7 @@ func (s Service) checkStreamFile(ctx context.Context, e endpoint, settings setti
 	if err != nil {
 		return "", err
 	}
-	if err = checkDirectory(filepath.Dir(path)); err == nil && unix.Access(path, unix.W_OK) != nil {
+	if err = checkDirectory(filepath.Dir(path)); err == nil && osfile.Writable(path) != nil {
 		err = fmt.Errorf("%s is read-only for this user; make it writable", path)
 	}
 	if err != nil && isRead() {

@@ -16,13 +16,14 @@ const (
 	onNetwork = ", where SQLite's locks and write-ahead log are unreliable, so the file can be corrupted; put it on a local disk, or use PostgreSQL"
 )
 
-// fileSystemRisks describes the file systems on which a SQLite journal can lose messages.
+// fileSystemRisks describes the file systems on which a SQLite journal can lose or expose messages.
 var fileSystemRisks = map[string]string{
 	"overlayfs": "overlayfs, so replacing the container loses its messages; put it on a persistent volume, or use PostgreSQL",
 	"tmpfs":     "tmpfs" + inMemory,
 	"ramfs":     "ramfs" + inMemory,
 	"nfs":       "NFS" + onNetwork,
 	"smbfs":     "SMB" + onNetwork,
+	"no-acl":    "a file system without access lists, such as FAT, so every user can read it; put it on an NTFS volume, or use PostgreSQL",
 }
 
 // checkFileSystem reports a risk if the SQLite journal at path, which need not exist, is on an

@@ -13,12 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
@@ -157,7 +156,7 @@ func (r *Report) checkJournal(ctx context.Context, path string, names configured
 
 // checkDirectory checks that this user can create files in dir.
 func checkDirectory(dir string) error {
-	switch err := unix.Access(dir+"/.", unix.W_OK); {
+	switch err := osfile.WritableDir(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("the directory %s does not exist; create it", dir)
 	case err != nil:

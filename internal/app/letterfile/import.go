@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 const (
@@ -33,15 +34,11 @@ const (
 // names its line and matches [fs.ErrInvalid]. After any other error, the counts say how far the
 // import got, and it is safe to repeat.
 func Import(ctx context.Context, r io.Reader, into journal.Editor) (added, skipped int, err error) {
-	spool, err := os.CreateTemp("", "longshore-import-")
+	spool, err := osfile.CreateUnnamed(os.TempDir(), "longshore-import-") // a crash must leave no messages behind
 	if err != nil {
-		return 0, 0, fmt.Errorf("create a temporary file: %v: set TMPDIR to a writable directory", err) //nolint:errorlint // the input is not at fault
+		return 0, 0, fmt.Errorf("create a temporary file: %v: set %s to a writable directory", err, osfile.TempDirVariable) //nolint:errorlint // the input is not at fault
 	}
 	defer func() { _ = spool.Close() }() // a close error does not matter, because the content is no longer needed
-	// Remove the name at once, so that a crash leaves no messages behind.
-	if err := os.Remove(spool.Name()); err != nil {
-		return 0, 0, err
-	}
 	if err := readPages(ctx, io.TeeReader(r, spool), func([]dlq.Letter) error { return nil }); err != nil {
 		return 0, 0, fmt.Errorf("%w; nothing was imported", err)
 	}

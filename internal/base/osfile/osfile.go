@@ -10,8 +10,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/longshore-go/longshore/internal/base/syserr"
@@ -80,6 +82,15 @@ func Writable(path string) error { return writable(path) }
 
 // WritableDir is like [Writable], but also fails if dir is not a directory.
 func WritableDir(dir string) error { return writableDir(dir) }
+
+// URI returns the file: URI of an absolute path, with an encoded query.
+func URI(path, query string) string {
+	path = filepath.ToSlash(path)
+	if !strings.HasPrefix(path, "/") { // a drive letter would be read as a host name
+		path = "/" + path
+	}
+	return (&url.URL{Scheme: "file", Path: path, RawQuery: query}).String()
+}
 
 // CheckName returns an error if this system reserves a file name, or a character in it.
 // The error's text starts with a verb, and the caller adds the name.

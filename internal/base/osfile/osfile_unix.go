@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// TempDirVariable is the environment variable that sets [os.TempDir].
+const TempDirVariable = "TMPDIR"
+
 func openFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	return os.OpenFile(path, flag, perm)
 }

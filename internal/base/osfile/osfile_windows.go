@@ -20,6 +20,9 @@ import (
 	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
+// TempDirVariable is the environment variable that sets [os.TempDir].
+const TempDirVariable = "TMP"
+
 // How long and how often to retry while another program, such as a virus scanner, has a file open.
 const (
 	busyTimeout = 500 * time.Millisecond

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 // ErrClosed is the error of writes that Close refuses.
@@ -152,7 +153,7 @@ func (w *Writer[W]) applyUnlessFull(ctx context.Context, writes []W) error {
 	}
 	err := w.apply(ctx, writes)
 	w.fullErr = nil
-	if errors.Is(err, syscall.ENOSPC) {
+	if syserr.Is(err, syscall.ENOSPC) {
 		w.fullErr, w.fullUntil = err, time.Now().Add(PollInterval)
 	}
 	return err

@@ -11,7 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
+
+	"github.com/longshore-go/longshore/internal/base/filelock"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // minLogSize is the minimum space, in bytes, for changes after a snapshot.
@@ -40,12 +42,12 @@ type store struct {
 
 // openFile opens and locks a position file, creating it if necessary.
 func openFile(groupsDir, group, name, owner string) (*os.File, error) {
-	dir := filepath.Join(groupsDir, group)
+	dir := filepath.Join(groupsDir, escapeName(group))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create group position directory: %w", err)
 	}
 	path := filepath.Join(dir, fileName(name))
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("open position: %w", err)
 	}
@@ -59,8 +61,8 @@ func openFile(groupsDir, group, name, owner string) (*os.File, error) {
 // lockAndInitFile locks f, writes or verifies its header, and records this process in
 // it as the lock holder.
 func lockAndInitFile(f *os.File, group, name, owner string) error {
-	switch err := lock(f); {
-	case errors.Is(err, syscall.EWOULDBLOCK):
+	switch err := filelock.Try(f, filelock.Exclusive); {
+	case errors.Is(err, filelock.ErrLocked):
 		return &LockedError{Path: f.Name(), Group: group, Name: name, Holder: readHolder(f)}
 	case err != nil:
 		return fmt.Errorf("lock position %s: %w", f.Name(), err)
@@ -73,16 +75,6 @@ func lockAndInitFile(f *os.File, group, name, owner string) error {
 		return ioError("write", f.Name(), err)
 	}
 	return nil
-}
-
-// lock locks f without blocking. The kernel releases the lock when the process exits.
-func lock(f *os.File) error {
-	for {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EINTR) {
-			return err
-		}
-	}
 }
 
 // initHead writes the header, which names the group and subscription, to a new position

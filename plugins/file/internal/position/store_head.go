@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -27,7 +28,16 @@ var headMagic = [8]byte{'l', 's', 'p', 'o', 's', 0, 0, 1}
 // fileName returns the name of a subscription's position file. It replaces "*" with
 // "+", which no key contains, so names never collide. The extension keeps the keys "."
 // and ".." from naming directories.
-func fileName(name string) string { return strings.ReplaceAll(name, "*", "+") + ".pos" }
+func fileName(name string) string { return escapeName(strings.ReplaceAll(name, "*", "+") + ".pos") }
+
+// escapeName encloses a file name in "+" if the system reserves it, as Windows does with "aux.pos" and "eu.".
+// No other name both starts and ends with "+".
+func escapeName(name string) string {
+	if osfile.CheckName(name) != nil {
+		return "+" + name + "+"
+	}
+	return name
+}
 
 func checkNames(group, name string) error {
 	switch {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/longshore-go/longshore/plugins/file/internal/segment"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // pathCheckInterval is the minimum time between checks that the position file is still
@@ -38,8 +38,9 @@ func (f *file) Sync() error {
 		return err
 	}
 	groupDir := filepath.Dir(f.Name())
-	for _, path := range []string{f.Name(), groupDir, filepath.Dir(groupDir)} {
-		if err := segment.SyncDir(path); err != nil && !errors.Is(err, os.ErrPermission) {
+	groupsDir := filepath.Dir(groupDir)
+	for _, dir := range []string{groupDir, groupsDir, filepath.Dir(groupsDir)} {
+		if err := osfile.SyncDir(dir); err != nil && !errors.Is(err, os.ErrPermission) {
 			return err
 		}
 	}
@@ -57,7 +58,7 @@ func (f *file) isRemovedOrReplaced(now time.Time) bool {
 	if err != nil {
 		return false // let the write report the error
 	}
-	current, err := os.Stat(f.Name())
+	current, err := osfile.Stat(f.Name())
 	return os.IsNotExist(err) || err == nil && !os.SameFile(opened, current)
 }
 

@@ -21,7 +21,6 @@ import (
 // every backupPoll, because some file systems lose events.
 const (
 	minPoll    = time.Millisecond
-	maxPoll    = 1024 * time.Millisecond
 	backupPoll = time.Second
 )
 
@@ -63,7 +62,7 @@ func newWatcher(path string, o Options) *watcher {
 	if !o.NoNotify {
 		w.notify = w.watchDir(filepath.Dir(path))
 	}
-	if w.notify != nil {
+	if w.notify != nil && notifiesOfEveryWrite {
 		w.minInterval, w.maxInterval = backupPoll, backupPoll
 	}
 	if o.Poll > 0 {

@@ -8,8 +8,7 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -58,7 +57,7 @@ func (e *NotStreamError) Unwrap() error { return e.Err }
 func Open(s Segment) (*File, error) { return openSegment(s, os.O_RDONLY) }
 
 // OpenWritable is like Open but also allows appending. The file must exist.
-func OpenWritable(s Segment) (*File, error) { return openSegment(s, os.O_RDWR|os.O_APPEND) }
+func OpenWritable(s Segment) (*File, error) { return openSegment(s, appendFlags) }
 
 func openSegment(s Segment, flag int) (*File, error) {
 	f, err := open(s.Path, flag)
@@ -84,19 +83,19 @@ func open(path string, flags int) (*os.File, error) {
 // *NotStreamError without opening it, because opening a pipe can block and opening a
 // device can have side effects.
 func OpenRegular(path string, flags int) (*os.File, error) {
-	fi, err := os.Stat(path)
+	fi, err := osfile.Stat(path)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkRegular(path, fi); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(path, flags|unix.O_NONBLOCK, 0)
+	f, err := osfile.OpenFile(path, flags|nonBlocking, 0)
 	if err != nil {
 		return nil, err
 	}
 	if fi, err = f.Stat(); err == nil {
-		err = checkRegular(path, fi) // the file could have been replaced since os.Stat
+		err = checkRegular(path, fi) // the file could have been replaced since the first check
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -130,37 +129,4 @@ func readHeaderAndID(f *os.File) (format.Header, ID, error) {
 		return format.Header{}, ID{}, NewNotStreamError(f.Name(), err, n < len(b))
 	}
 	return h, id, nil
-}
-
-// Identify returns the identity of an open file.
-func Identify(f *os.File) (ID, error) {
-	var st unix.Stat_t
-	if err := retryEINTR(func() error { return unix.Fstat(int(f.Fd()), &st) }); err != nil {
-		return ID{}, fmt.Errorf("stat %s: %w", f.Name(), err)
-	}
-	return idOf(&st), nil
-}
-
-// IdentifyPath returns the identity of the file at path. If the file is missing, the
-// error wraps fs.ErrNotExist.
-func IdentifyPath(path string) (ID, error) {
-	var st unix.Stat_t
-	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil {
-		return ID{}, &os.PathError{Op: "stat", Path: path, Err: err}
-	}
-	return idOf(&st), nil
-}
-
-func idOf(st *unix.Stat_t) ID { return ID{Dev: toUint64(st.Dev), Inode: st.Ino} }
-
-// toUint64 converts a device number, whose type depends on the platform.
-func toUint64[T int32 | uint32 | uint64](n T) uint64 { return uint64(n) }
-
-// retryEINTR repeats a system call until no signal interrupts it.
-func retryEINTR(call func() error) error {
-	for {
-		if err := call(); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
 }

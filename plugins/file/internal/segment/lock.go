@@ -12,8 +12,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/longshore-go/longshore/internal/base/filelock"
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
 // LockSuffix is appended to a stream's path to name its lock file.
@@ -25,7 +28,7 @@ const (
 	maxOwnerLen     = 1024
 )
 
-// Lock is the exclusive right to write a path. It uses flock, so the kernel releases it
+// Lock is the exclusive right to write a path. The system releases it
 // when the process exits. The lock file's contents only identify the holder, and a
 // stale file does not block the next writer.
 type Lock struct {
@@ -86,8 +89,8 @@ func AcquireLock(path, owner string) (*Lock, error) {
 // removed the lock file meanwhile, and the caller should retry.
 func tryAcquire(path, owner string) (*Lock, error) {
 	name := path + LockSuffix
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o644)
-	if errors.Is(err, unix.EISDIR) || errors.Is(err, unix.ELOOP) {
+	f, err := openNoFollow(name, os.O_RDWR|os.O_CREATE)
+	if syserr.Is(err, syscall.EISDIR, syscall.ELOOP) {
 		return nil, &NameTakenError{Path: name}
 	}
 	if errors.Is(err, fs.ErrPermission) {
@@ -119,7 +122,7 @@ func tryAcquire(path, owner string) (*Lock, error) {
 		err = f.Truncate(int64(len(text)))
 	}
 	// The contents are only informative, so a full disk does not prevent locking.
-	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
+	if err != nil && !syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return l, nil
@@ -127,8 +130,8 @@ func tryAcquire(path, owner string) (*Lock, error) {
 
 // flock locks f, the lock file of path, without blocking.
 func flock(f *os.File, path string) error {
-	err := retryEINTR(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
-	if !errors.Is(err, unix.EWOULDBLOCK) {
+	err := filelock.Try(f, filelock.Exclusive)
+	if !errors.Is(err, filelock.ErrLocked) {
 		return err
 	}
 	locked := &LockedError{Path: path}
@@ -139,7 +142,7 @@ func flock(f *os.File, path string) error {
 // checkUnwritableLockFile handles a lock file that this user cannot write. It returns a
 // *LockedError if the lock is held, and nil if it is free or cannot be checked.
 func checkUnwritableLockFile(path, name string) error {
-	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	f, err := openNoFollow(name, os.O_RDONLY)
 	if err == nil {
 		err = errors.Join(flock(f, path), f.Close()) // Close releases the lock if flock acquired it
 	}
@@ -196,7 +199,7 @@ func (l *Lock) stillAtPath() (bool, error) {
 func (l *Lock) Unlock() error {
 	atPath, err := l.stillAtPath()
 	if atPath {
-		err = os.Remove(l.path) // remove the file before unlocking, so that a process that already opened it retries with a new file
+		err = osfile.Remove(l.path) // remove the file before unlocking, so that a process that already opened it retries with a new file
 	}
 	if err := errors.Join(err, l.file.Close()); err != nil {
 		return fmt.Errorf("unlock: %w", err)

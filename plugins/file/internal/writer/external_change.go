@@ -7,30 +7,23 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
 // checkUnchanged fails if another program resized, removed or replaced the file.
 func (w *Writer) checkUnchanged(now time.Time) error {
-	var st unix.Stat_t
-	for {
-		err := unix.Fstat(w.fd, &st)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return &WriteError{Path: w.path, Offset: w.block.off, Err: err}
-		}
-		break
+	size, hasName, err := segment.Measure(w.fd)
+	if err != nil {
+		return &WriteError{Path: w.path, Offset: w.block.off, Err: err}
 	}
-	if st.Size != w.size {
-		return &ExternalChangeError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long, expected %d", st.Size, w.size)}
+	if size != w.size {
+		return &ExternalChangeError{Path: w.path, Reason: fmt.Sprintf("it is %d bytes long, expected %d", size, w.size)}
 	}
-	if since := now.Sub(w.lastPathCheck); since >= 0 && since < pathCheckInterval && st.Nlink > 0 {
+	if since := now.Sub(w.lastPathCheck); since >= 0 && since < pathCheckInterval && hasName {
 		return nil
 	}
 	w.lastPathCheck = now
@@ -48,5 +41,5 @@ func (w *Writer) checkUnchanged(now time.Time) error {
 
 // isOutOfSpace reports whether a write failed for lack of space.
 func isOutOfSpace(err error) bool {
-	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, unix.EFBIG) || errors.Is(err, io.ErrShortWrite)
+	return syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG) || errors.Is(err, io.ErrShortWrite)
 }

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -178,10 +179,10 @@ func replaceKeyIndex(path string, b []byte, sync bool) error {
 	if err := removeIfExists(path + nextFileSuffix); err != nil {
 		return err
 	}
-	if err := writeNewFile(path+nextFileSuffix, b, 0o644, sync); err != nil {
+	if err := writeNewFile(path+nextFileSuffix, b, nil, sync); err != nil {
 		return err
 	}
-	return os.Rename(path+nextFileSuffix, path)
+	return osfile.Rename(path+nextFileSuffix, path)
 }
 
 // readPrefix reads up to n bytes from the start of a file. It returns a *NameTakenError

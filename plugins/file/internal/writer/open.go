@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -79,9 +80,9 @@ func (w *Writer) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.fd = int(w.file.Fd())
+	w.fd = w.file.Fd()
 	if w.opts.Sync != SyncNone { // a synced record survives a power failure only if the file's directory entry is also synced
-		if err := segment.SyncDir(w.path); err != nil {
+		if err := osfile.SyncDir(filepath.Dir(w.path)); err != nil {
 			return &SyncError{Path: w.path, Err: err}
 		}
 	}

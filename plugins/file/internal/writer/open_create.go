@@ -9,9 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -33,18 +34,18 @@ func initialBytes(h format.Header, primeSequence uint64, at int64) []byte {
 // hard links, it never replaces an existing file.
 func (w *Writer) createActiveFile(h format.Header) error {
 	next := w.path + nextFileSuffix
-	if err := writeNewFile(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), 0o644, w.opts.Sync != SyncNone); err != nil {
+	if err := writeNewFile(next, initialBytes(h, 1, w.opts.Now().UnixMilli()), nil, w.opts.Sync != SyncNone); err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
 	}
 	err := os.Link(next, w.path)
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.ENOSYS) {
+	if syserr.Is(err, syscall.EPERM, syscall.ENOTSUP, syscall.ENOSYS) {
 		// The file system does not support hard links.
-		err = os.Rename(next, w.path)
+		err = osfile.Rename(next, w.path)
 	} else {
-		err = errors.Join(err, os.Remove(next))
+		err = errors.Join(err, osfile.Remove(next))
 	}
 	if err == nil && w.opts.Sync != SyncNone {
-		err = segment.SyncDir(w.path)
+		err = osfile.SyncDir(filepath.Dir(w.path))
 	}
 	if err != nil {
 		return fmt.Errorf("create %s: %w", w.path, err)
@@ -55,12 +56,12 @@ func (w *Writer) createActiveFile(h format.Header) error {
 // initEmptyFile writes the [initialBytes] of a stream file to an existing empty file.
 func (w *Writer) initEmptyFile(h format.Header) error {
 	path := w.path
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	f, err := osfile.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return fmt.Errorf("begin %s: %w", path, err)
 	}
 	if _, err = f.Write(initialBytes(h, 1, w.opts.Now().UnixMilli())); err != nil {
-		err = errors.Join(err, f.Truncate(0))
+		err = errors.Join(err, os.Truncate(path, 0)) // on Windows, f can only append
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("begin %s: %w", path, err)
@@ -68,10 +69,16 @@ func (w *Writer) initEmptyFile(h format.Header) error {
 	return nil
 }
 
-// writeNewFile creates a file with contents b. It fails if the file exists, and removes
-// the file if writing fails.
-func writeNewFile(path string, b []byte, mode fs.FileMode, sync bool) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+// writeNewFile creates a file with contents b, and with the permissions of model unless that
+// is nil. It fails if the file exists, and removes the file if writing fails.
+func writeNewFile(path string, b []byte, model *os.File, sync bool) (err error) {
+	const flags = os.O_WRONLY | os.O_CREATE | os.O_EXCL
+	var f *os.File
+	if model != nil {
+		f, err = osfile.OpenLike(path, flags, model)
+	} else {
+		f, err = osfile.OpenFile(path, flags, 0o644)
+	}
 	if errors.Is(err, fs.ErrExist) {
 		return &NameTakenError{Path: path}
 	}
@@ -83,7 +90,7 @@ func writeNewFile(path string, b []byte, mode fs.FileMode, sync bool) error {
 		err = datasync(f)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
+		return errors.Join(err, osfile.Remove(path))
 	}
 	return nil
 }
@@ -100,7 +107,7 @@ func (w *Writer) recoverInterrupted() error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		w.opts.Logger.Info("completed an interrupted rotation", "path", w.path)
-		return os.Rename(w.path+nextFileSuffix, w.path)
+		return osfile.Rename(w.path+nextFileSuffix, w.path)
 	case errors.As(err, &notStream):
 		return w.removeNextFile()
 	case err != nil:
@@ -152,7 +159,7 @@ func (w *Writer) checkNextFile(f *segment.File) (bool, error) {
 	if current, err := segment.IdentifyPath(w.path); err == nil && current == f.ID {
 		// A crash interrupted [Writer.createActiveFile] after it linked the .next file
 		// to w.path. Only the temporary name still has to be removed.
-		return false, os.Remove(f.Path)
+		return false, osfile.Remove(f.Path)
 	}
 	named, err := format.ParseHeader(format.Header{Name: filepath.Base(w.path), Interval: format.IntervalUnit}.Append(nil))
 	if err == nil && (f.Header.Name != named.Name || fi.Size() > initialSize) {
@@ -176,5 +183,5 @@ func (w *Writer) removeNextFile() error {
 		return &NameTakenError{Path: w.path + nextFileSuffix}
 	}
 	w.opts.Logger.Info("removed a partly created file", "path", w.path+nextFileSuffix)
-	return os.Remove(w.path + nextFileSuffix)
+	return osfile.Remove(w.path + nextFileSuffix)
 }

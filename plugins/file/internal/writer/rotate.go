@@ -7,11 +7,18 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
+
+// busyRotationDelay is the time between attempts to rotate a file that another program has open.
+const busyRotationDelay = 5 * time.Second
 
 // rotationDue reports whether to rotate before writing the next record, given the size
 // that the file would have with that record. A file without messages is never rotated.
@@ -24,6 +31,27 @@ func (w *Writer) rotationDue(end int64, now time.Time) bool {
 	}
 	return w.opts.RotateAge > 0 && now.Sub(time.UnixMilli(w.file.Header.Created)) >= w.opts.RotateAge
 }
+
+// rotateUnlessBusy rotates the file. On Windows, a program such as a backup can prevent that while it has the
+// file open. Messages then go to the current file, and fail only if isFull is set.
+func (w *Writer) rotateUnlessBusy(now time.Time, isFull bool) error {
+	if w.busyErr == nil || now.Sub(w.busyAt).Abs() >= busyRotationDelay {
+		w.busyErr = nil
+		err := w.rotate(now)
+		if !isBusy(err) {
+			return err
+		}
+		w.busyErr, w.busyAt = err, now
+		w.opts.Logger.Warn("cannot rotate the stream file until another program closes it", "path", w.path, "err", err)
+	}
+	if isFull {
+		return w.busyErr
+	}
+	return nil
+}
+
+// isBusy reports whether err is a sharing violation on Windows.
+func isBusy(err error) bool { return syserr.Is(err, syscall.ETXTBSY) }
 
 // rotate renames the current file and starts a new one at w.path. The caller must first
 // write any records buffered in w.block.
@@ -60,7 +88,7 @@ func (w *Writer) rotate(now time.Time) error {
 	w.switchFile(file, ix, n)
 	w.prune()
 	if w.opts.Sync != SyncNone {
-		if err := segment.SyncDir(w.path); err != nil {
+		if err := osfile.SyncDir(filepath.Dir(w.path)); err != nil {
 			return w.stopIfFatal(&SyncError{Path: w.path, Err: err})
 		}
 	}
@@ -72,10 +100,6 @@ func (w *Writer) rotate(now time.Time) error {
 // save for the new file.
 func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error) {
 	h, err := w.nextHeader(now)
-	if err != nil {
-		return nil, nil, err
-	}
-	fi, err := w.file.Stat()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,12 +126,12 @@ func (w *Writer) createNextFile(now time.Time) (*segment.File, *keyIndex, error)
 			return nil, nil, err
 		}
 	}
-	if err := writeNewFile(next, initialBytes(h, prime.sequence, prime.time), fi.Mode().Perm(), w.opts.Sync != SyncNone); err != nil {
+	if err := writeNewFile(next, initialBytes(h, prime.sequence, prime.time), w.file.File, w.opts.Sync != SyncNone); err != nil {
 		return nil, nil, err
 	}
 	file, err := segment.OpenWritable(segment.Segment{Path: next, Active: true})
 	if err != nil {
-		return nil, nil, errors.Join(err, os.Remove(next))
+		return nil, nil, errors.Join(err, osfile.Remove(next))
 	}
 	return file, ix, nil
 }
@@ -122,11 +146,11 @@ func (w *Writer) renameFiles(number uint64) error {
 	if _, err := os.Lstat(old); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(fmt.Errorf("rotate to %s: %w", old, fs.ErrExist), err)
 	}
-	if err := os.Rename(w.path, old); err != nil {
+	if err := osfile.Rename(w.path, old); err != nil {
 		return err
 	}
-	if err := os.Rename(w.path+nextFileSuffix, w.path); err != nil {
-		return errors.Join(err, os.Rename(old, w.path))
+	if err := osfile.Rename(w.path+nextFileSuffix, w.path); err != nil {
+		return errors.Join(err, osfile.Rename(old, w.path))
 	}
 	return nil
 }
@@ -136,7 +160,7 @@ func (w *Writer) switchFile(file *segment.File, ix *keyIndex, indexLen int) {
 	old := w.file
 	w.rotated = append(w.rotated, segment.Segment{Number: old.Number, Path: segment.RotatedPath(w.path, old.Number)})
 	file.Segment = segment.Segment{Number: old.Number + 1, Path: w.path, Active: true}
-	w.file, w.fd, w.size = file, int(file.Fd()), ix.offset
+	w.file, w.fd, w.size = file, file.Fd(), ix.offset
 	w.block.interval, w.block.maxMarkers = file.Header.Interval, format.MarkerCapacity(file.Header.Interval)
 	w.table.startFile()
 	prime := ix.keys[len(ix.keys)-1]
@@ -171,7 +195,7 @@ func (w *Writer) prune() {
 
 // removeIfExists removes a file, ignoring a missing one.
 func removeIfExists(path string) error {
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := osfile.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -62,10 +62,12 @@ type Writer struct {
 
 	file          *segment.File
 	size          int64 // expected file size
-	fd            int
+	fd            uintptr
 	rotated       []segment.Segment
 	lastPathCheck time.Time // when the writer last checked that w.path still refers to the open file
 	stopErr       error     // permanent error that fails all further appends
+	busyErr       error     // why the last rotation was postponed, or nil
+	busyAt        time.Time // when that happened
 
 	table          *keyTable
 	nextKeyIndexAt int64 // file size at which the .keys file is saved again
@@ -160,7 +162,7 @@ func (w *Writer) makeRoom(entries []Entry, i, size int, now time.Time, done Done
 		if w.stopErr != nil {
 			return w.stopErr
 		}
-		if err := w.rotate(now); err != nil {
+		if err := w.rotateUnlessBusy(now, end > w.opts.MaxBytes); err != nil {
 			return err
 		}
 		need = w.block.maxSize(w.table, e.Key, format.RecordLen(e.Key, size))
@@ -269,7 +271,7 @@ func (w *Writer) write(now time.Time) (n int, err error) {
 }
 
 func (w *Writer) newWriteError(err error) error {
-	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err), Err: err}
+	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err) || isBusy(err), Err: err}
 }
 
 // Close writes the end-of-stream record if Options.EndMark is set, releases the lock
