@@ -7,6 +7,8 @@ package childproc
 import (
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // OutputPipe returns a pipe for a child's output. The read end supports deadlines.
@@ -25,4 +27,19 @@ func ReadBuffered(r *os.File, b []byte) (n int) {
 	// The descriptor is non-blocking, so the read fails if the pipe is empty.
 	_ = conn.Control(func(fd uintptr) { n, _ = syscall.Read(int(fd), b) })
 	return max(n, 0)
+}
+
+// WatchInput returns a function that reports whether the bytes now in an input pipe are still unread.
+func WatchInput(r, _ *os.File) (isUnread func() bool) {
+	return func() bool {
+		pipe, err := r.SyscallConn()
+		if err != nil {
+			return true
+		}
+		var ready int
+		_ = pipe.Control(func(fd uintptr) { // this fails only if the pipe has been closed
+			ready, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		})
+		return ready > 0 || err != nil
+	}
 }

@@ -5,6 +5,7 @@ package childproc
 import (
 	"crypto/rand"
 	"os"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -64,4 +65,26 @@ func ReadBuffered(r *os.File, b []byte) (n int) {
 	n, _ = r.Read(b)
 	_ = r.SetReadDeadline(time.Now())
 	return n
+}
+
+// WatchInput returns a function that reports whether the bytes now in an input pipe are still unread.
+// Its goroutine ends when they have been read, or when the read end is closed.
+func WatchInput(_, w *os.File) (isUnread func() bool) {
+	// Peeking would block while the child waits in a read. A flush returns once the pipe is empty. It gets a
+	// handle of its own, so that closing w does not wait for it.
+	var pipe windows.Handle // stays invalid if w has been closed
+	if conn, err := w.SyscallConn(); err == nil {
+		_ = conn.Control(func(h uintptr) {
+			self := windows.CurrentProcess()
+			_ = windows.DuplicateHandle(self, windows.Handle(h), self, &pipe, 0, false, windows.DUPLICATE_SAME_ACCESS)
+		})
+	}
+	var read atomic.Bool
+	if pipe != 0 {
+		go func() {
+			read.Store(windows.FlushFileBuffers(pipe) == nil)
+			_ = windows.CloseHandle(pipe)
+		}()
+	}
+	return func() bool { return !read.Load() }
 }

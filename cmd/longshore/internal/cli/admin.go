@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 func (a *App) addAdminFlags(cmd *cobra.Command) *serve.Admin {
@@ -36,6 +37,7 @@ func rewordServeError(cmd *cobra.Command, err error) error {
 func withoutTokens(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(v string) bool {
 		name, value, _ := strings.Cut(v, "=")
+		name = childproc.EnvKey(name)
 		isLink := name == adminVariable && strings.Contains(value, tokenFragment)
 		return isLink || name == serve.TokenVariable || name == serve.ReadTokenVariable
 	})

@@ -5,6 +5,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -119,7 +120,7 @@ func splitWords(line string) ([]string, error) {
 			}
 			word.WriteRune(r)
 			escaped = false
-		case r == '\\' && quote != '\'':
+		case r == '\\' && quote != '\'' && r != os.PathSeparator: // a Windows path keeps its backslashes
 			inWord, escaped = true, true
 		case r == quote:
 			quote = 0

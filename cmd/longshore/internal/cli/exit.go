@@ -9,8 +9,6 @@ import (
 	"os"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
@@ -64,8 +62,9 @@ func (e *usageError) Unwrap() error { return e.err }
 type interruptedError struct{ signal os.Signal }
 
 func (e *interruptedError) Error() string {
-	if s, ok := e.signal.(syscall.Signal); ok {
-		return "interrupted by " + unix.SignalName(s)
+	names := map[os.Signal]string{syscall.SIGINT: "SIGINT", syscall.SIGTERM: "SIGTERM", syscall.SIGHUP: "SIGHUP"}
+	if name, ok := names[e.signal]; ok {
+		return "interrupted by " + name
 	}
 	return "interrupted"
 }

@@ -29,7 +29,7 @@ const initNextSteps = `Created %[1]s. Check it and start it:
 
 Then, in another terminal in this directory:
 
-  longshore pub %[1]s in orders '{"address":"Pier 4"}'
+  ` + publishExample + `
   longshore sub %[1]s out shipped --option start=beginning
 `
 
@@ -53,7 +53,7 @@ The journal is named after FILE, as in service.yaml.db.`,
 			if err != nil {
 				return fmt.Errorf("create service file: %w; use an existing, writable directory", err)
 			}
-			_, err = f.WriteString(strings.Replace(initialService, initialJournal, config.SuggestedJournal(path), 1))
+			_, err = f.WriteString(strings.Replace(forThisSystem(initialService), initialJournal, config.SuggestedJournal(path), 1))
 			if err = errors.Join(err, f.Close()); err != nil {
 				return errors.Join(err, os.Remove(path))
 			}

@@ -82,8 +82,8 @@ func nextSteps(m scaffold.Module, files int) string {
   go build -o bin/ .
   longshore conform bin/%s --card card.md
 
-Read README.md, then run grep -rn REPLACE . to see where your code goes.
-`, m.Program())
+Read README.md, then run %s to see where your code goes.
+`, m.Program(), searchExample)
 	if m.Version == "" && m.Replace == "" {
 		s.WriteString(`
 This longshore is a development build, so go.mod cannot require its version.

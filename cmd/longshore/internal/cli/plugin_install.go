@@ -32,16 +32,17 @@ func (a *App) pluginInstallCommand() *cobra.Command {
 		Use:   "install NAME|MODULE[@VERSION]|PATH|URL",
 		Short: "Install a transport plugin",
 		Long: `Install a plugin into $XDG_DATA_HOME/longshore/plugins (default
-~/.local/share/longshore/plugins). A failure leaves the installed version intact.
-Locked services keep their versions. To install those, use plugin sync.
+~/.local/share/longshore/plugins, or %LOCALAPPDATA%\longshore\plugins on Windows).
+A failure leaves the installed version intact. Locked services keep their versions.
+To install those, use plugin sync.
 
   NAME    ` + process.BundledNames + `
           (at longshore's version, or add @VERSION)
   MODULE  a Go main package, built with -trimpath and without cgo, so that plugin
           sync can reproduce it. cgo is used if the package does not compile
           without it, or if you set CGO_ENABLED=1.
-  PATH    an executable, a Go source directory or a .tar.gz archive
-  URL     an executable or .tar.gz archive over HTTPS; needs --sha256
+  PATH    an executable, a Go source directory, or a .tar.gz or .zip archive
+  URL     an executable or archive over HTTPS; needs --sha256
 
 A plugin is native code that runs with your user's rights. Installing starts it
 once to check it, so install only plugins that you trust.

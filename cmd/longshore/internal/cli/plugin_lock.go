@@ -47,7 +47,7 @@ If the installed plugin is older than the locked one, the entry stays as it is.
 To lock the older one, add --downgrade, or name it by its path or directory.
 
 Builds are locked for each platform. --checksums adds all platforms of the
-installed release: it reads every .tar.gz archive that the checksum file lists
+installed release: it reads every .tar.gz and .zip that the checksum file lists
 from the same directory, with the same login and query, and verifies it.
 
 For a Go service that uses host.WithLockFile, pass its plugin directory instead.
@@ -119,7 +119,7 @@ func (a *App) loadLockTarget(arg string, log *slog.Logger) (lockTarget, error) {
 	if entries, err := os.ReadDir(arg); err == nil {
 		t := lockTarget{arg: arg, path: filepath.Join(arg, lockfile.Name)}
 		for _, e := range entries {
-			if name, ok := strings.CutPrefix(e.Name(), handshake.FilePrefix); ok && process.ValidName(name) && !e.IsDir() {
+			if name, _ := handshake.TransportName(e.Name()); e.Name() == handshake.FileName(name) && process.ValidName(name) && !e.IsDir() {
 				t.plugins = append(t.plugins, process.Options{Name: name, Path: filepath.Join(arg, e.Name()), Logger: log})
 			}
 		}

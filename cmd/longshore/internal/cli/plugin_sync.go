@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +34,7 @@ A build that is already on this machine is copied. Any other is downloaded, or
 built from its Go module with the recorded Go version, which go may download.
 A bundled plugin that was locked from a checkout is built from the checkout in
 which longshore was built. Both need the same commit, without changed files.
-With --mirror, it comes from the executables and .tar.gz archives in that
+With --mirror, it comes from the executables and archives in that
 directory or below it, and the network is not used.
 
 If a plugin cannot be fetched, none is installed, and the exit status is 3. If
@@ -92,7 +93,7 @@ func (t lockTarget) sync(ctx context.Context, dir, mirror string, progress io.Wr
 	}
 	s := install.Sync{Lock: lock, Client: http.DefaultClient, Mirror: mirror, Checkout: pluginResolver().Checkout, Progress: progress}
 	for name := range lock.Plugins {
-		s.Nearby = append(s.Nearby, filepath.Join(filepath.Dir(t.path), handshake.FilePrefix+name))
+		s.Nearby = append(s.Nearby, filepath.Join(filepath.Dir(t.path), handshake.FileName(name)))
 		if len(t.plugins) > 0 && !slices.ContainsFunc(t.plugins, func(o process.Options) bool { return o.Name == name }) {
 			s.Optional = append(s.Optional, name)
 		}
@@ -101,7 +102,7 @@ func (t lockTarget) sync(ctx context.Context, dir, mirror string, progress io.Wr
 		if _, ok := lock.Plugins[o.Name]; !ok {
 			return nil, fmt.Errorf("plugin %q is not in the lock file; install it, then run: %s", o.Name, lockfile.Command)
 		}
-		s.Nearby = append(s.Nearby, o.Path)
+		s.Nearby = append(s.Nearby, configuredPath(o))
 	}
 	if dir != "" {
 		return s.IntoDir(ctx, dir)
@@ -114,6 +115,14 @@ func (t lockTarget) sync(ctx context.Context, dir, mirror string, progress io.Wr
 	return s.IntoStore(ctx, store)
 }
 
+// configuredPath returns the file that an endpoint's path names, or "". The path may leave out .exe.
+func configuredPath(o process.Options) string {
+	if o.Path == "" {
+		return ""
+	}
+	return strings.TrimSuffix(o.Path, handshake.ExeSuffix()) + handshake.ExeSuffix()
+}
+
 func (a *App) printSynced(builds []install.Synced, target lockTarget) error {
 	for _, b := range builds {
 		state := "Up to date:"
@@ -124,7 +133,7 @@ func (a *App) printSynced(builds []install.Synced, target lockTarget) error {
 			return err
 		}
 		for _, o := range target.plugins {
-			if o.Name == b.Name && o.Path != "" && !sameContent(o.Path, b.Path) {
+			if o.Name == b.Name && o.Path != "" && !sameContent(configuredPath(o), b.Path) {
 				_, _ = fmt.Fprintf(a.Err, "Warning: endpoint %q has the path %q, which is not this build. Remove the path, or pass its directory as --dir.\n", o.Endpoint, o.Path)
 			}
 		}

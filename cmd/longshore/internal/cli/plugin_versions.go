@@ -43,7 +43,8 @@ func (a *App) pluginListCommand() *cobra.Command {
 		Short: "List installed transport plugins",
 		Long: `List the longshore-transport-<name> files without running them. The search order
 is $LONGSHORE_PLUGIN_DIR, this program's directory, $XDG_DATA_HOME/longshore/plugins
-(default ~/.local/share/longshore/plugins), then PATH.
+(default ~/.local/share/longshore/plugins, or %LOCALAPPDATA%\longshore\plugins on
+Windows), then PATH.
 
 A second table lists the versions that are stored for locked services.`,
 		Args: noArgs,

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -68,7 +69,7 @@ func (a *App) publish(cmd *cobra.Command, f *shellFlags, args []string) error {
 	}
 	payloads := shell.Repeat(m.Payload, f.count)
 	if f.lines {
-		in, err := a.openInput(f.file, "Type one message on each line, then press Ctrl-D.\n")
+		in, err := a.openInput(f.file, "Type one message on each line, then press "+endOfInput+".\n")
 		if err != nil {
 			return err
 		}
@@ -198,7 +199,7 @@ on some brokers only after their ack timeout.
 				Ready:     func() { _, _ = fmt.Fprintf(a.Err, "Subscribed to %q.\n", args[len(args)-1]) },
 				OnMessage: a.shellPrinter(&f).Print,
 			})
-			if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and a closed pipe, as with "| head", are not errors
+			if ctx.Err() != nil || syserr.Is(err, syscall.EPIPE) { // Ctrl-C and a closed pipe, as with "| head", are not errors
 				return nil
 			}
 			return client.Explain(err)

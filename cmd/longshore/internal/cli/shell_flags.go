@@ -196,7 +196,7 @@ func (a *App) openInput(path, prompt string) (io.ReadCloser, error) {
 
 // readPayload reads a file, or standard input if path is empty or "-".
 func (a *App) readPayload(cmd *cobra.Command, path string) (payload []byte, err error) {
-	in, err := a.openInput(path, "Type the payload, then press Ctrl-D.\n")
+	in, err := a.openInput(path, "Type the payload, then press "+endOfInput+".\n")
 	if err != nil {
 		return nil, err
 	}

@@ -5,8 +5,9 @@ package command
 import (
 	"io"
 	"os"
-	"syscall"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // maxPipeBuffer is the largest number of bytes that an unprivileged process can leave
@@ -22,7 +23,7 @@ type capture struct {
 }
 
 func newCapture(to io.Writer) (*capture, error) {
-	r, w, err := os.Pipe()
+	r, w, err := childproc.OutputPipe()
 	if err != nil {
 		return nil, err
 	}
@@ -39,21 +40,18 @@ func newCapture(to io.Writer) (*capture, error) {
 func (c *capture) finish(deadline time.Time) {
 	closeAll(c.w)
 	_ = c.r.SetReadDeadline(deadline) // cannot fail, because pipes support deadlines
-	if <-c.copied == nil {
-		return
-	}
-	if raw, err := c.r.SyscallConn(); err == nil {
-		_ = raw.Control(c.readRest)
+	if <-c.copied != nil {
+		c.readRest()
 	}
 }
 
 // readRest reads the bytes that are in the pipe, without waiting for more. It runs for most
 // commands and usually finds none, so its buffer is small.
-func (c *capture) readRest(fd uintptr) {
+func (c *capture) readRest() {
 	buffer := make([]byte, 4<<10)
 	for left := maxPipeBuffer; left > 0; {
-		n, _ := syscall.Read(int(fd), buffer) // does not block; fails if the pipe is empty
-		if n <= 0 {
+		n := childproc.ReadBuffered(c.r, buffer)
+		if n == 0 {
 			return
 		}
 		_, _ = c.to.Write(buffer[:n])

@@ -10,8 +10,10 @@
 //     that starts its own session or group survives.
 //   - On Linux a command dies with this process. Its children do so only in a
 //     graceful shutdown.
-//   - A command can write 512 KiB of output headers, to file descriptor 3. Output that is
-//     not forwarded is logged, up to the first and the last 4 KiB per stream and run.
+//   - On Windows the group is a job object, which always dies with this process. A timeout kills
+//     it at once, because Windows has no SIGTERM.
+//   - A command can write 512 KiB of output headers, to file descriptor 3, or to a temporary file on Windows.
+//     Output that is not forwarded is logged, up to the first and the last 4 KiB per stream and run.
 //   - The error of a persistent command has the standard error that was read since its request.
 //     That can include the last lines that it wrote for the message before.
 //   - A persistent command's reply can have 128 MiB and 10,000 levels of nesting.
@@ -22,12 +24,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -75,12 +75,12 @@ type Input struct {
 	Trace                  core.Headers // the traceparent, tracestate and baggage headers that are available
 }
 
-// newCmd returns a command whose process group is terminated when ctx ends.
-func (c *Command) newCmd(ctx context.Context, env []string) *exec.Cmd {
+// newCmd returns a command and its process group, which is terminated when ctx ends.
+func (c *Command) newCmd(ctx context.Context, env []string) (*exec.Cmd, *childproc.Group) {
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = env, childproc.Attributes(), killGrace
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	return cmd
+	group := childproc.NewGroup(cmd)
+	cmd.Env, cmd.WaitDelay, cmd.Cancel = env, killGrace, group.Terminate
+	return cmd, group
 }
 
 // Run runs the program once. If ReturnOutput is set, it returns the program's standard
@@ -98,17 +98,13 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		c.Logger.Debug("header omitted from the environment", "header", name)
 	}
 	stdout, stderr, headers := &limitedBuffer{max: maxLoggedBytes}, &limitedBuffer{max: maxLoggedBytes}, &limitedBuffer{max: maxTotalHeaderBytes}
-	outputs := []*limitedBuffer{stdout, stderr}
 	if c.ReturnOutput {
 		stdout.max = maxPayload
-		outputs, env = append(outputs, headers), append(env, envOutputHeaders+"=/dev/fd/3")
-	} else {
-		env = append(env, envOutputHeaders+"="+os.DevNull)
 	}
-	cmd := c.newCmd(runCtx, env)
+	cmd, group := c.newCmd(runCtx, env)
 	cmd.Stdin = bytes.NewReader(in.Message.Payload)
 	var pipes []*capture
-	for _, to := range outputs {
+	for _, to := range []*limitedBuffer{stdout, stderr} {
 		pipe, err := newCapture(to)
 		if err != nil {
 			return core.Message{}, c.startError(err)
@@ -117,9 +113,12 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		pipes = append(pipes, pipe)
 	}
 	cmd.Stdout, cmd.Stderr = pipes[0].w, pipes[1].w
-	for _, pipe := range pipes[2:] {
-		cmd.ExtraFiles = append(cmd.ExtraFiles, pipe.w)
+	headerFile, err := newHeaderFile(cmd, headers, c.ReturnOutput)
+	if err != nil {
+		return core.Message{}, c.startError(err)
 	}
+	defer headerFile.close()
+	cmd.Env = append(cmd.Env, envOutputHeaders+"="+headerFile.path)
 	terminate := cmd.Cancel
 	var terminated atomic.Bool // set when the timeout or ctx stops the command
 	graceEnd := sync.OnceValue(func() time.Time { return time.Now().Add(killGrace) })
@@ -128,21 +127,14 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 		graceEnd() // start the grace period now, not when the process exits
 		return terminate()
 	}
-	if err := cmd.Start(); err != nil {
+	if err := group.Start(); err != nil {
 		return core.Message{}, c.startError(err)
 	}
-	err := cmd.Wait()
-	for _, pipe := range pipes[:2] {
+	err = cmd.Wait()
+	for _, pipe := range pipes {
 		pipe.finish(graceEnd())
 	}
-	for _, pipe := range pipes[2:] {
-		// Do not wait for the headers pipe to close. Background processes often inherit
-		// it without using it.
-		pipe.finish(time.Now())
-	}
-	// Kill any processes left in the group. Usually there are none, so ignore the
-	// error.
-	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	group.Kill()
 
 	if !c.ReturnOutput {
 		c.logOutput("stdout", stdout)
@@ -162,6 +154,9 @@ func (c *Command) Run(ctx context.Context, in Input) (core.Message, error) {
 	}
 	if !c.ReturnOutput {
 		return core.Message{}, nil
+	}
+	if err := headerFile.finish(); err != nil {
+		return core.Message{}, fmt.Errorf("command %s: read $%s: %w", c.Path, envOutputHeaders, err)
 	}
 	return c.outputMessage(stdout, headers)
 }

@@ -3,12 +3,12 @@
 package command
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // The variables added to a command's environment.
@@ -32,10 +32,16 @@ const (
 	maxTotalHeaderBytes = 512 << 10
 )
 
+// variableName returns the name in NAME=VALUE, in upper case if this system ignores case.
+func variableName(entry string) string {
+	name, _, _ := strings.Cut(entry, "=")
+	return childproc.EnvKey(name)
+}
+
 // subscriptionEnvironment returns the variables that are the same for all messages.
 func subscriptionEnvironment(inherited []string, in Input) (env []string) {
 	for _, e := range inherited {
-		name, _, _ := strings.Cut(e, "=")
+		name := variableName(e)
 		stale := slices.Contains([]string{envName, envMessageID, envType, envAttempt, envEndpoint, envSubscription, envLeftOut, envOutputHeaders}, name)
 		if !stale && !strings.HasPrefix(name, envHeader) {
 			env = append(env, e)
@@ -45,7 +51,7 @@ func subscriptionEnvironment(inherited []string, in Input) (env []string) {
 }
 
 // environment returns a command's environment and the names of the headers it omits. A
-// header is omitted if it contains a zero byte or exceeds a size limit. If several
+// header is omitted if a variable cannot hold it, or it exceeds a size limit. If several
 // headers have the same name, the last one wins.
 func environment(inherited []string, in Input) (env, omitted []string) {
 	env = append(subscriptionEnvironment(inherited, in),
@@ -54,7 +60,7 @@ func environment(inherited []string, in Input) (env, omitted []string) {
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)
 	// The producer controls the type, so omit a value that would stop the command from starting.
-	if in.Type != "" && len(in.Type) <= maxHeaderBytes && !strings.Contains(in.Type, "\x00") {
+	if in.Type != "" && len(in.Type) <= maxHeaderBytes && fitsVariable([]byte(in.Type)) {
 		env = append(env, envType+"="+in.Type)
 	}
 	env = withTrace(env, in.Trace)
@@ -65,7 +71,7 @@ func environment(inherited []string, in Input) (env, omitted []string) {
 			continue
 		}
 		size := len(name) + len(h.Value)
-		if bytes.IndexByte(h.Value, 0) >= 0 || size > maxHeaderBytes || total+size > maxTotalHeaderBytes {
+		if !fitsVariable(h.Value) || size > maxHeaderBytes || total+size > maxTotalHeaderBytes {
 			omitted = append(omitted, h.Name)
 			continue
 		}
@@ -88,7 +94,7 @@ func environment(inherited []string, in Input) (env, omitted []string) {
 func withTrace(env []string, trace core.Headers) []string {
 	if len(trace) > 0 {
 		env = slices.DeleteFunc(env, func(e string) bool {
-			name, _, _ := strings.Cut(e, "=")
+			name := variableName(e)
 			return name == "TRACEPARENT" || name == "TRACESTATE" || name == "BAGGAGE"
 		})
 	}

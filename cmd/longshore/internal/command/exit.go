@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"syscall"
 	"time"
@@ -13,6 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
+
+// statusControlCExit is the status of a Windows program that was ended by Ctrl-C, a logoff or a shutdown.
+const statusControlCExit = 0xC000013A
 
 // ExitError describes how a command failed.
 type ExitError struct {
@@ -32,6 +36,8 @@ func (e *ExitError) Error() string {
 		how = fmt.Sprintf("timed out after %v", e.Timeout)
 	case e.Signal != 0:
 		how = "terminated by signal " + e.Signal.String()
+	case e.Status > math.MaxUint16: // Windows documents the statuses of crashes in hexadecimal
+		how = fmt.Sprintf("exit status %#x", e.Status)
 	default:
 		how = fmt.Sprintf("exit status %d", e.Status)
 	}
@@ -69,7 +75,7 @@ func Interrupted(err error) bool {
 			return true
 		}
 	}
-	return false
+	return uint32(e.Status) == statusControlCExit
 }
 
 func (c *Command) exitError(state *os.ProcessState, timedOut bool, stdout, stderr []byte, err error) error {

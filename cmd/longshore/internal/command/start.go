@@ -14,6 +14,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/longshore-go/longshore/internal/base/syserr"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 var (
@@ -26,7 +29,7 @@ var (
 )
 
 // Find returns the file of a program, searching as a shell does. It fails for a
-// script whose interpreter cannot run.
+// script that cannot run.
 func Find(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	switch {
@@ -37,37 +40,10 @@ func Find(name string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("find command %s: %w; install it or use its full path", name, errors.Unwrap(err))
 	}
-	if err := checkShebang(path); err != nil {
+	if err := checkProgram(path); err != nil {
 		return "", fmt.Errorf("check command %s: %w", name, err)
 	}
 	return path, nil
-}
-
-// checkShebang checks a script's #! line. It explains problems that the kernel would
-// report only as "no such file" or "exec format error".
-func checkShebang(path string) error {
-	line := firstLine(path)
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
-		if strings.HasPrefix(line, mark) {
-			return errors.New("the script starts with a byte order mark; save it as UTF-8 without one")
-		}
-	}
-	line, ok := strings.CutPrefix(line, "#!")
-	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
-	if !ok || len(words) == 0 {
-		return nil
-	}
-	interpreter := words[0]
-	if filepath.Base(interpreter) == "env" && len(words) == 2 && !strings.HasPrefix(words[1], "-") {
-		interpreter = words[1]
-	}
-	if strings.HasSuffix(interpreter, "\r") || strings.HasSuffix(line, "\r") && !ignoresCR.MatchString(line) {
-		return errCRLF
-	}
-	if _, err := exec.LookPath(interpreter); err != nil && !errors.Is(err, exec.ErrDot) {
-		return fmt.Errorf("cannot run its interpreter %q; install it or correct the #! line", interpreter)
-	}
-	return nil
 }
 
 // firstLine returns the first line of a file, or "" if it cannot be read.
@@ -86,16 +62,18 @@ var (
 	shellPattern       = regexp.MustCompile(`/(ba|da|k|z)?sh$`)
 	interpreterPattern = regexp.MustCompile(`/((ba|da|k|z)?sh|python[0-9.]*|node|ruby|perl|php)$`)
 	scriptPattern      = regexp.MustCompile(`^[^-].*\.(sh|py|[cm]?js|rb|pl|php)$`)
-	// ignoresCR matches the #! lines whose interpreter tolerates a trailing carriage
-	// return after its options.
-	ignoresCR = regexp.MustCompile(`/(perl|ruby)|/env\s+-S`)
 )
+
+// program returns the program's path as the patterns expect it, with slashes and without .exe.
+func (c *Command) program() string {
+	return strings.TrimSuffix(filepath.ToSlash(c.Path), handshake.ExeSuffix())
+}
 
 // CheckLineEndings returns an error if the command passes a CRLF script to a shell.
 // Some such scripts work, so the command may still be run.
 func (c *Command) CheckLineEndings() error {
 	i := slices.IndexFunc(c.Args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
-	if i < 0 || !shellPattern.MatchString(c.Path) {
+	if i < 0 || !shellPattern.MatchString(c.program()) {
 		return nil
 	}
 	script := c.Args[i]
@@ -107,7 +85,7 @@ func (c *Command) CheckLineEndings() error {
 
 // script returns the file that a command such as "sh handler.sh" runs, or "".
 func (c *Command) script() string {
-	if len(c.Args) == 0 || !interpreterPattern.MatchString(c.Path) || !scriptPattern.MatchString(c.Args[0]) {
+	if len(c.Args) == 0 || !interpreterPattern.MatchString(c.program()) || !scriptPattern.MatchString(c.Args[0]) {
 		return ""
 	}
 	return c.Args[0]
@@ -116,7 +94,7 @@ func (c *Command) script() string {
 // searchesPath reports whether the command is a shell that looks for scripts in PATH.
 func (c *Command) searchesPath() bool {
 	shell, _ := filepath.EvalSymlinks(c.Path) // sh is often a link to dash
-	return shellPattern.MatchString(c.Path) && !slices.Contains([]string{"dash", "zsh", "busybox"}, filepath.Base(shell))
+	return shellPattern.MatchString(c.program()) && !slices.Contains([]string{"dash", "zsh", "busybox"}, filepath.Base(shell))
 }
 
 // FindScript returns an error if the command passes a missing script to an interpreter.
@@ -141,7 +119,7 @@ func (c *Command) FindScript() error {
 // missing script or by CRLF line endings.
 func (c *Command) checkScript(status int) error {
 	shellError := status == 2 || status == 126 || status == 127
-	if c.script() == "" || shellPattern.MatchString(c.Path) && !shellError {
+	if c.script() == "" || shellPattern.MatchString(c.program()) && !shellError {
 		return nil
 	}
 	if err := c.CheckLineEndings(); err != nil {
@@ -152,15 +130,16 @@ func (c *Command) checkScript(status int) error {
 
 // startError classifies an error of exec.Cmd.Start.
 func (c *Command) startError(err error) error {
-	errno, _ := errors.AsType[syscall.Errno](err)
-	switch errno {
-	case 0, syscall.E2BIG: // the context ended, or this message's headers are too large
+	switch errno, _ := errors.AsType[syscall.Errno](err); {
+	case errors.Is(err, ErrBusy):
+		return err
+	case errno == 0, errno == syscall.E2BIG: // the context ended, or this message's headers are too large
 		return fmt.Errorf("start command %s: %w", c.Path, err)
-	case syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE, syscall.ETXTBSY:
+	case syserr.Is(err, syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE, syscall.ETXTBSY):
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	if _, cause := Find(c.Path); cause != nil {
 		return fmt.Errorf("%w: %w", ErrStart, cause)
 	}
-	return fmt.Errorf("%w: %w; use a program built for this system, or start the script with a line such as #!/bin/sh", ErrStart, err)
+	return fmt.Errorf("%w: %w; use a program built for this system, or %s", ErrStart, err, scriptAdvice)
 }

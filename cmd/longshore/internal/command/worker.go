@@ -13,10 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/childproc"
@@ -27,6 +24,8 @@ const (
 	exitGrace = 5 * time.Second
 	// readPoll is how often a starting worker's input is checked, because a pipe does not report a read.
 	readPoll = 20 * time.Millisecond
+	// firstWrite is half of a pipe's buffer.
+	firstWrite = 32 << 10
 	// maxReply leaves room for the largest payload in base64.
 	maxReply = 2 * maxPayload
 )
@@ -38,6 +37,7 @@ var errRunAgain = errors.New("the command exited before it handled the message")
 type worker struct {
 	command   *Command
 	cmd       *exec.Cmd
+	group     *childproc.Group
 	terminate context.CancelFunc
 	exited    chan struct{}
 	waitErr   error // the result of cmd.Wait; valid once exited is closed
@@ -53,11 +53,11 @@ type worker struct {
 
 // startWorker starts a process for the subscription of in.
 func startWorker(c *Command, in Input) (*worker, error) {
-	childStdin, stdin, err := os.Pipe()
+	childStdin, stdin, err := childproc.InputPipe()
 	if err != nil {
 		return nil, c.startError(err)
 	}
-	stdout, childOut, err := os.Pipe()
+	stdout, childOut, err := childproc.OutputPipe()
 	if err != nil {
 		closeAll(childStdin, stdin)
 		return nil, c.startError(err)
@@ -65,8 +65,9 @@ func startWorker(c *Command, in Input) (*worker, error) {
 	defer closeAll(childOut)
 	env := subscriptionEnvironment(c.Env, in)
 	ctx, terminate := context.WithCancel(context.Background())
+	cmd, group := c.newCmd(ctx, env)
 	w := &worker{
-		command: c, cmd: c.newCmd(ctx, env), terminate: terminate, exited: make(chan struct{}),
+		command: c, cmd: cmd, group: group, terminate: terminate, exited: make(chan struct{}),
 		stdin: stdin, stdout: stdout, childStdin: childStdin, replies: bufio.NewReaderSize(stdout, 64<<10), stderr: lineLogger{command: c},
 	}
 	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = childStdin, childOut, &w.stderr
@@ -84,13 +85,13 @@ func startWorker(c *Command, in Input) (*worker, error) {
 func (w *worker) supervise(started chan<- error) {
 	defer close(w.exited)
 	defer childproc.Pin()()
-	err := w.cmd.Start()
+	err := w.group.Start()
 	started <- err
 	if err != nil {
 		return
 	}
 	w.waitErr = w.cmd.Wait()
-	_ = syscall.Kill(-w.cmd.Process.Pid, syscall.SIGKILL) // kill any children left in the group
+	w.group.Kill()
 	w.stderr.flush()
 	closeAll(w.stdin) // unblock a pending write of a request
 }
@@ -102,12 +103,13 @@ func (w *worker) awaitStart(ctx context.Context) error {
 	defer w.command.logOutput("stdout", &stray)
 	deadline := time.Now().Add(w.command.Timeout)
 	sent, _ := w.stdin.WriteString(" ") // this fails only if the process has exited, which the read reports
+	isUnread := childproc.WatchInput(w.childStdin, w.stdin)
 	for {
 		w.setDeadline(time.Now().Add(readPoll))
 		_, err := io.Copy(&stray, w.stdout) // a process that logs a lot at startup would otherwise block
 		isRunning := errors.Is(err, os.ErrDeadlineExceeded)
 		switch {
-		case isRunning && !w.hasUnreadInput():
+		case isRunning && !isUnread():
 			w.hasStarted = true
 			return nil
 		case isRunning && ctx.Err() == nil && time.Now().Before(deadline):
@@ -127,7 +129,7 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	w.stderr.sinceRequest.Store(0)
-	sent, err := w.stdin.Write(encodeRequest(id, in))
+	sent, err := w.send(encodeRequest(id, in))
 	stray, advice := limitedBuffer{max: maxLoggedBytes}, defaultAdvice
 	defer w.command.logOutput("stdout", &stray)
 	for err == nil {
@@ -145,6 +147,17 @@ func (w *worker) exchange(ctx context.Context, in Input) (core.Message, error) {
 		advice = cmp.Or(why, advice)
 	}
 	return core.Message{}, w.fail(ctx, sent, &stray, err, advice)
+}
+
+// send writes a request, and returns how many bytes it wrote. Windows counts no byte of an interrupted write,
+// even if the process has read some. So the first write fits into the pipe, and shows whether it has.
+func (w *worker) send(request []byte) (int, error) {
+	sent, err := w.stdin.Write(request[:min(len(request), firstWrite)])
+	if err != nil || sent == len(request) {
+		return sent, err
+	}
+	rest, err := w.stdin.Write(request[sent:])
+	return sent + rest, err
 }
 
 // readLine reads one line. It avoids bufio.Scanner, which takes quadratic time on a
@@ -165,19 +178,6 @@ func (w *worker) setDeadline(t time.Time) {
 	// These fail only on a closed pipe, which the next read or write reports.
 	_ = w.stdin.SetWriteDeadline(t)
 	_ = w.stdout.SetReadDeadline(t)
-}
-
-// hasUnreadInput reports whether the input pipe has data, or has been closed.
-func (w *worker) hasUnreadInput() bool {
-	pipe, err := w.childStdin.SyscallConn()
-	if err != nil {
-		return true
-	}
-	var ready int
-	_ = pipe.Control(func(fd uintptr) { // this fails only if the worker has stopped
-		ready, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
-	})
-	return ready > 0 || err != nil
 }
 
 // fail stops a worker that did not reply, and returns an error that explains why. sent

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -13,8 +14,6 @@ import (
 )
 
 var (
-	// commandToken matches blanks, a quoted string, an escape, plain text or a stray quote.
-	commandToken = regexp.MustCompile(`(?s)\s+|'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s'"\\]+|.`)
 	// quotedEscape matches the escapes that POSIX recognizes between double quotes.
 	quotedEscape = regexp.MustCompile("\\\\(?:([$`\"\\\\])|\n)")
 	shellSyntax  = regexp.MustCompile("[|&;<>`*]|\\$[A-Za-z_(]")
@@ -55,10 +54,10 @@ func (d *decoder) decodeCommand(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
-// splitCommand splits a string into words with POSIX quoting. It refuses unquoted shell
-// syntax such as | or >, which the program would otherwise receive as an argument.
+// splitCommand splits a string into words with POSIX quoting, but without escapes on Windows. It refuses
+// unquoted shell syntax such as | or >, which the program would otherwise receive as an argument.
 func (d *decoder) splitCommand(n *yaml.Node, path string) (words []string) {
-	const useShell = `quote it, or run a shell: [sh, -c, "SCRIPT"]`
+	const useShell = "quote it, or run a shell: " + shellExample
 	inWord := false
 	for _, token := range commandToken.FindAllString(strings.TrimSpace(n.Value), -1) {
 		switch blank := strings.TrimSpace(token) == ""; {
@@ -67,14 +66,14 @@ func (d *decoder) splitCommand(n *yaml.Node, path string) (words []string) {
 		case blank && !strings.Contains(token, "\n"):
 			inWord = false
 			continue
-		case token == `"` || token == `'` || token == `\`:
+		case token == `"` || token == `'` || token == `\` && backslashEscapes:
 			d.fail(n, path, "close it, or use a list", "has an unmatched %s", token)
 			return nil
-		case token[0] == '\'':
+		case token[0] == '\'', token[0] == '"' && !backslashEscapes:
 			token = token[1 : len(token)-1]
 		case token[0] == '"':
 			token = quotedEscape.ReplaceAllString(token[1:len(token)-1], "$1")
-		case token[0] == '\\':
+		case token[0] == '\\' && backslashEscapes:
 			token = token[1:]
 		case blank:
 			d.fail(n, path, useShell, "contains a line break, but commands run without a shell")
@@ -105,7 +104,7 @@ func (d *decoder) warnUnexpanded(n *yaml.Node, path string, words []string) {
 			name = m[1] + m[2]
 		}
 		if name != "" {
-			d.warn(n, path, `commands inherit the environment, so write [sh, -c, 'PROGRAM "$`+name+`"']`, "references are not expanded in commands")
+			d.warn(n, path, "commands inherit the environment, so write "+fmt.Sprintf(variableExample, name), "references are not expanded in commands")
 		}
 	}
 }

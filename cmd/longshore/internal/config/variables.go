@@ -145,12 +145,12 @@ func (d *decoder) expandHome(n *yaml.Node, path, s string) string {
 		return s
 	}
 	if _, err := os.Lstat("~"); err == nil {
-		d.warn(n, path, "write ${env:HOME} for the home directory", "~ refers to the directory of that name in the working directory")
+		d.warn(n, path, "write ${env:"+homeVariable+"} for the home directory", "~ refers to the directory of that name in the working directory")
 		return s
 	}
-	home, _ := d.env.lookup("HOME")
+	home, _ := d.env.lookup(homeVariable)
 	if home == "" {
-		d.fail(n, path, "use an absolute path", "cannot expand ~ because HOME is not set")
+		d.fail(n, path, "use an absolute path", "cannot expand ~ because %s is not set", homeVariable)
 	}
 	return home + s[1:]
 }

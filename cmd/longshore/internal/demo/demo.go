@@ -79,7 +79,7 @@ func transports(dir string, b *broker) []transport {
 		restartAt: 63,
 	}, {
 		name: "zmq", about: "a queue of its own, without a journal",
-		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},
+		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: queueAddress(dir)},
 	}}
 }
 

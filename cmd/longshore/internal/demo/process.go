@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
-	"syscall"
 )
 
 // pluginProcess tracks the process of an endpoint's plugin. It reads the host's
@@ -34,7 +34,11 @@ func (p *pluginProcess) kill() error {
 	if pid == 0 { // 0 would signal our own process group
 		return errors.New("kill the plugin: the host did not log its process id")
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+	plugin, err := os.FindProcess(pid)
+	if err == nil {
+		err = errors.Join(plugin.Kill(), plugin.Release())
+	}
+	if err != nil {
 		return fmt.Errorf("kill the plugin: %w", err)
 	}
 	return nil

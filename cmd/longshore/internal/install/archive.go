@@ -4,6 +4,7 @@ package install
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
 	"context"
@@ -24,6 +25,9 @@ import (
 // maxSize limits the size of a file and of an archive's unpacked content. It is several
 // times the size of a full longshore release.
 const maxSize = 512 << 20
+
+// windowsSuffix ends the name of a Windows executable. Every system can lock one.
+const windowsSuffix = ".exe"
 
 var errTooLarge = fmt.Errorf("the file or its unpacked content is larger than %d MiB; check that it is a plugin release", maxSize>>20)
 
@@ -55,36 +59,47 @@ func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) (str
 	return hex.EncodeToString(got), extractIfArchive(ctx, path, dir)
 }
 
+func isArchiveName(name string) bool {
+	return strings.HasSuffix(name, ".tar.gz") || strings.HasSuffix(name, ".tgz") || strings.HasSuffix(name, ".zip")
+}
+
 func extractIfArchive(ctx context.Context, path, dir string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }()
 	var magic [2]byte
 	// Ignore a short read. Such a file is treated as an executable, and fails later
 	// when it is started.
 	_, _ = file.ReadAt(magic[:], 0)
-	switch string(magic[:]) {
-	case "PK":
-		return errors.New("zip archives are not supported; unpack it and install the executable")
-	case "\x1f\x8b":
-		return errors.Join(os.Remove(path), extract(ctx, file, dir))
+	_ = file.Close() // Windows cannot rename an open file
+	isZip := string(magic[:]) == "PK"
+	if !isZip && string(magic[:]) != "\x1f\x8b" {
+		return nil
 	}
-	return nil
+	archive := filepath.Join(dir, ".archive") // its own name may be that of a plugin inside
+	if err := replace(archive, path); err != nil {
+		return err
+	}
+	if file, err = os.Open(archive); err != nil {
+		return err
+	}
+	if isZip {
+		err = extractZip(ctx, file, dir)
+	} else {
+		err = extractTar(ctx, file, dir)
+	}
+	return errors.Join(err, file.Close(), os.Remove(archive))
 }
 
-// extract writes the plugins of a .tar.gz into dir. It creates no directories or links.
-func extract(ctx context.Context, r io.Reader, dir string) error {
+// extractTar writes the plugins of a .tar.gz into dir.
+func extractTar(ctx context.Context, r io.Reader, dir string) error {
 	unzipped, err := gzip.NewReader(r)
 	if err != nil {
 		return archiveError(err)
 	}
 	content := &boundedReader{ctx: ctx, r: unzipped}
-	archive := tar.NewReader(content)
-	// Count the declared sizes too, because a sparse entry unpacks to more bytes than
-	// are read.
-	remaining := int64(maxSize)
+	archive, to := tar.NewReader(content), extraction{dir: dir}
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -94,23 +109,66 @@ func extract(ctx context.Context, r io.Reader, dir string) error {
 		if err != nil {
 			return archiveError(err)
 		}
-		if !filepath.IsLocal(h.Name) {
-			return fmt.Errorf("entry %q points outside the archive; do not trust this file", h.Name)
+		mode := fs.FileMode(h.Mode).Perm()
+		if h.Typeflag != tar.TypeReg {
+			mode |= fs.ModeIrregular
 		}
-		remaining -= max(h.Size, 0)
-		if remaining < 0 {
-			return errTooLarge
-		}
-		name := filepath.Base(h.Name)
-		if h.Typeflag != tar.TypeReg || h.Mode&0o111 == 0 || !strings.HasPrefix(name, handshake.FilePrefix) {
-			continue
-		}
-		if err := saveExecutable(filepath.Join(dir, name), archive); errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("the archive contains %q twice; unpack it and install one of them", name)
-		} else if err != nil {
-			return archiveError(err)
+		if err := to.add(h.Name, uint64(max(h.Size, 0)), mode, archive); err != nil {
+			return err
 		}
 	}
+}
+
+// extractZip writes the plugins of a .zip into dir.
+func extractZip(ctx context.Context, file *os.File, dir string) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	archive, err := zip.NewReader(file, info.Size())
+	if err != nil {
+		return archiveError(err)
+	}
+	to := extraction{dir: dir}
+	for _, f := range archive.File {
+		content, err := f.Open()
+		if err != nil {
+			return archiveError(err)
+		}
+		name := strings.ReplaceAll(f.Name, `\`, "/") // Windows PowerShell writes backslashes
+		err = to.add(name, f.UncompressedSize64, f.Mode(), &boundedReader{ctx: ctx, r: content})
+		_ = content.Close() // reading has reported any error
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// extraction writes the plugins among an archive's entries into dir. It creates no directories or links.
+type extraction struct {
+	dir      string
+	declared uint64 // the sum of the entries' sizes; a sparse entry unpacks to more bytes than are read
+}
+
+func (e *extraction) add(path string, size uint64, mode fs.FileMode, content io.Reader) error {
+	if !filepath.IsLocal(path) {
+		return fmt.Errorf("entry %q points outside the archive; do not trust this file", path)
+	}
+	if size > maxSize-e.declared {
+		return errTooLarge
+	}
+	e.declared += size
+	name := filepath.Base(path)
+	executable := mode&0o111 != 0 || strings.HasSuffix(name, windowsSuffix)
+	if !mode.IsRegular() || !executable || !strings.HasPrefix(name, handshake.FilePrefix) {
+		return nil
+	}
+	err := saveExecutable(filepath.Join(e.dir, name), content)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("the archive contains %q twice; unpack it and install one of them", name)
+	}
+	return archiveError(err)
 }
 
 func archiveError(err error) error {
@@ -120,7 +178,7 @@ func archiveError(err error) error {
 	if err == nil || errors.Is(err, errTooLarge) {
 		return err
 	}
-	return fmt.Errorf("the archive is damaged or not a .tar.gz: %w; download it again", err)
+	return fmt.Errorf("the archive is damaged or not a .tar.gz or .zip: %w; download it again", err)
 }
 
 func saveExecutable(path string, r io.Reader) error {

@@ -3,6 +3,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
@@ -10,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"slices"
@@ -31,7 +31,7 @@ type goInstall struct {
 }
 
 func (g goInstall) fetch(ctx context.Context, dir string, progress io.Writer) (none lockfile.Origin, _ error) {
-	_, _ = fmt.Fprintf(progress, "Building %s\n", filepath.Join(g.workDir, g.pkg))
+	_, _ = fmt.Fprintf(progress, "Building %s\n", cmp.Or(g.workDir, g.pkg))
 	cmd := exec.CommandContext(ctx, "go", "install", "-trimpath", "--", g.pkg)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = g.workDir, progress, progress
 	cmd.Env = append(append(cmd.Environ(), g.env...), "GOBIN="+dir)
@@ -58,7 +58,7 @@ func checkoutBuild(dir string, env ...string) fetcher {
 // FromCheckout reports whether a build of the named plugin is unpublished, but can be reproduced from its
 // source directory. Builds from release archives cannot, because Go does not record their linker flags.
 func FromCheckout(name string, o lockfile.Origin) bool {
-	return !o.Remote() && goRelease.MatchString(o.Go) && (o.File == "" || o.File == handshake.FilePrefix+name)
+	return !o.Remote() && goRelease.MatchString(o.Go) && (o.File == "" || strings.TrimSuffix(o.File, windowsSuffix) == handshake.FilePrefix+name)
 }
 
 // compileError matches compiler errors, which enabling cgo may fix. It does not match download errors.
@@ -148,7 +148,8 @@ func readGoBuild(path string) goBuild {
 			others = append(others, s.Key+"="+s.Value)
 		}
 	}
-	b := goBuild{source: info.Path + "@" + info.Main.Version, platform: filepath.Join(settings["GOOS"], settings["GOARCH"])}
+	b := goBuild{source: info.Path + "@" + info.Main.Version, platform: settings["GOOS"] + "/" + settings["GOARCH"]}
+	b.platform = strings.Trim(b.platform, "/") // old versions of Go record no platform
 	if settings["-trimpath"] != "true" || settings["CGO_ENABLED"] != "0" {
 		return b
 	}

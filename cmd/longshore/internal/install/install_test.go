@@ -4,35 +4,34 @@ package install
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-const fileName = "longshore-transport-file"
+var fileName = handshake.FileName("file")
 
 func filePlugin(t *testing.T) string {
-	return programtest.Path(t, process.Module+"/plugins/file/"+fileName)
-}
-
-// wrapper returns a small working plugin whose bytes depend on version.
-func wrapper(t *testing.T, version string) string {
-	return fmt.Sprintf("#!/bin/sh\n# %s\nexec '%s'\n", version, filePlugin(t))
+	return programtest.Path(t, process.Module+"/plugins/file/longshore-transport-file")
 }
 
 func check(t *testing.T, err error) {
@@ -71,6 +70,26 @@ func tarball(t *testing.T, entries ...entry) string {
 	return b.String()
 }
 
+// zipFile is like tarball. As on Windows, an .exe file has no executable bit.
+func zipFile(t *testing.T, entries ...entry) string {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, e := range entries {
+		size := uint64(len(e.content))
+		h := &zip.FileHeader{Name: e.name, CRC32: crc32.ChecksumIEEE([]byte(e.content)), CompressedSize64: size, UncompressedSize64: max(uint64(e.size), size)}
+		if e.link != "" {
+			h.SetMode(os.ModeSymlink | 0o755)
+		} else if !strings.HasSuffix(e.name, ".exe") {
+			h.SetMode(0o755)
+		}
+		content, err := w.CreateRaw(h)
+		check(t, err)
+		io.WriteString(content, e.content)
+	}
+	check(t, w.Close())
+	return b.String()
+}
+
 // response is what the test server returns for a download. Fields left zero get correct values.
 type response struct {
 	body, sum      string
@@ -100,39 +119,17 @@ func open(t *testing.T) *Store {
 	return s
 }
 
-func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
-	s, installed := open(t), wrapper(t, "old")
-	check(t, response{body: tarball(t, entry{name: "release/README"}, entry{name: "release/" + fileName, content: installed})}.install(t, s))
-	good := entry{name: fileName, content: wrapper(t, "new")}
-	archive := tarball(t, good)
-	const vax = "\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x4b\x00\x01"
-	for want, r := range map[string]response{
-		"neither a binary nor a script": {body: "<html>"},
-		"ELF binary for vax":            {body: vax + strings.Repeat("\x00", 64)},
-		"before its handshake":          {body: tarball(t, good, entry{name: fileName + "2", content: "#!/bin/sh\n"})},
-		"expected abab":                 {body: archive, sum: strings.Repeat("ab", 32)},
-		`"a/../../x" points outside`:    {body: tarball(t, good, entry{name: "a/../../x"})},
-		`/absolute" points outside`:     {body: tarball(t, good, entry{name: filepath.Join(t.TempDir(), "absolute")})},
-		"found no plugin":               {body: tarball(t, entry{name: fileName, link: filePlugin(t)})},
-		"twice":                         {body: tarball(t, good, good)},
-		"two executables":               {body: tarball(t, good, entry{name: fileName + "2", content: good.content})},
-		"unpacked content is larger":    {body: tarball(t, good, entry{name: "big", size: maxSize})},
-		"larger than 512 MiB":           {length: maxSize + 1},
-		"download interrupted after 20": {body: archive[:20], length: len(archive)},
-		"archive is damaged":            {body: archive[:len(archive)-4]},
-		"HTTP status 404":               {status: http.StatusNotFound},
-		"zip archives":                  {body: "PK\x03\x04"},
-	} {
-		t.Run(want, func(t *testing.T) {
-			wantError(t, r.install(t, s), want)
-			if got := filetest.Text(t, s.path("file")); got != installed {
-				t.Errorf("the installed plugin became %q", got)
-			}
-			if left, _ := os.ReadDir(s.dir); len(left) != 4 || len(s.versions().All()) != 1 {
-				t.Errorf("got %v, want only the lock, the sources, the plugin and its stored version", left)
-			}
-		})
+func TestZipReplacesAPluginThatIsRunning(t *testing.T) {
+	s, upgrade := open(t), wrapper(t, "new")
+	check(t, response{body: wrapper(t, "old")}.install(t, s))
+	running, err := process.Start(t.Context(), 1, process.Options{Name: "file", Path: s.path("file")})
+	check(t, err)
+	defer running.Kill()
+	check(t, response{body: zipFile(t, entry{name: "release/README"}, entry{name: `release\` + fileName, content: upgrade})}.install(t, s))
+	if filetest.Text(t, s.path("file")) != upgrade {
+		t.Error("the old plugin is still installed")
 	}
+	check(t, s.Remove("file"))
 }
 
 func TestStreamOfUnknownLengthIsBounded(t *testing.T) {
@@ -170,10 +167,11 @@ func TestDownloadIsRememberedWithoutItsToken(t *testing.T) {
 
 func TestResolveRefusesBadArguments(t *testing.T) {
 	sum := strings.Repeat("ab", 32)
+	notFound := syscall.ENOENT.Error()
 	for _, tt := range []struct{ arg, sum, want string }{
 		{"harbour", "", "use one of file, kafka"},
-		{"./missing", "", "no such file"},
-		{"missing.tar.gz", sum, "no such file"},
+		{"./missing", "", notFound},
+		{"missing.tar.gz", sum, notFound},
 		{os.DevNull, "", "not a regular file"},
 		{"mqtt@", "", "version after @"},
 		{"mqtt", "", "cannot find its clone"},
@@ -224,7 +222,7 @@ func FuzzExtractWritesOnlyPlugins(f *testing.F) {
 		w.Close()
 		dir := filepath.Join(t.TempDir(), "staging")
 		check(t, os.Mkdir(dir, 0o700))
-		_ = extract(t.Context(), &zipped, dir)
+		_ = extractTar(t.Context(), &zipped, dir)
 		if outside, _ := os.ReadDir(filepath.Dir(dir)); len(outside) != 1 {
 			t.Errorf("wrote outside the directory: %v", outside)
 		}

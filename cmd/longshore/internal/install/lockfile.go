@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/semver"
-	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/base/filelock"
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -25,28 +25,21 @@ import (
 // EditLock reads or creates the lock file at path, calls edit and writes the result. Until
 // it returns, other edits of that file wait, and so do changes to the plugins in storeDir.
 func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, edit func(*lockfile.File) error) error {
-	// Take the flock on the directory that contains longshore.lock. The file itself may
-	// not exist yet, and each write replaces it. A separate flock file would clutter
-	// the user's project.
-	for _, guard := range []struct {
-		dir, file string
-		how       int
-	}{{storeDir, storeLock, unix.LOCK_SH}, {filepath.Dir(path), "", unix.LOCK_EX}} {
-		if guard.dir == "" {
-			continue
-		}
-		f, err := os.Open(filepath.Join(guard.dir, guard.file))
-		if err != nil {
-			// Either no plugin store exists yet, or the directory is unusable and the
-			// write below will report that.
-			continue
-		}
-		defer func() { _ = f.Close() }()
-		// If the file system does not support flock, continue without the lock.
-		if err := acquireFlock(ctx, f, guard.how, guard.dir, progress); err != nil && !errors.Is(err, errCannotLock) {
-			return err
+	// The plugin store may not exist yet, or be on a file system without locks.
+	if storeDir != "" {
+		if store, err := os.Open(filepath.Join(storeDir, storeLock)); err == nil {
+			defer func() { _ = store.Close() }()
+			if err := lockFile(ctx, store, filelock.Shared, storeDir, progress); err != nil && !errors.Is(err, errCannotLock) {
+				return err
+			}
 		}
 	}
+	// Lock the directory, because longshore.lock may not exist yet, and each write replaces it.
+	unlock, err := lockDir(ctx, filepath.Dir(path), progress)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	lock, err := lockfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		lock = lockfile.New()

@@ -15,7 +15,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
@@ -72,8 +71,8 @@ func (r Resolver) AddRelease(ctx context.Context, lock *lockfile.File, arg strin
 	}
 	var found []platformBuild
 	for _, l := range listed {
-		if !strings.HasSuffix(l.name, ".tar.gz") && !strings.HasSuffix(l.name, ".tgz") {
-			_, _ = fmt.Fprintf(progress, "Skipped %q, which is not a .tar.gz archive.\n", l.name)
+		if !isArchiveName(l.name) {
+			_, _ = fmt.Fprintf(progress, "Skipped %q, which is not a .tar.gz or .zip archive.\n", l.name)
 			continue
 		}
 		builds, err := file.sibling(l.name).builds(ctx, lock, l.sum, progress)
@@ -92,7 +91,7 @@ func (r Resolver) AddRelease(ctx context.Context, lock *lockfile.File, arg strin
 		}
 	}
 	if len(found) == 0 {
-		return fmt.Errorf("%s lists no .tar.gz archive with a locked plugin; check the release, or pass each executable as --add", file)
+		return fmt.Errorf("%s lists no archive with a locked plugin; check the release, or pass each executable as --add", file)
 	}
 	return nil
 }
@@ -176,6 +175,9 @@ func findBuilds(lock *lockfile.File, dir string, origin lockfile.Origin) (builds
 	for _, name := range slices.Sorted(maps.Keys(lock.Plugins)) {
 		entry := lock.Plugins[name]
 		file, ok := findFile(dir, handshake.FilePrefix+name)
+		if !ok {
+			file, ok = findFile(dir, handshake.FilePrefix+name+windowsSuffix)
+		}
 		if !ok && entry.Source != "" {
 			file = filepath.Join(dir, downloadName)
 			ok = readGoBuild(file).source == entry.Source

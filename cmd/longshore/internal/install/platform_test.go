@@ -23,10 +23,13 @@ func TestChecksumFileLocksEveryPlatformOfARelease(t *testing.T) {
 	native := filetest.Text(t, filePlugin(t))
 	foreign := strings.ReplaceAll(native, "GOARCH=a", "GOARCH=x")
 	foreignPlatform := strings.Replace(lockfile.Platform, "/a", "/x", 1)
+	windows := strings.ReplaceAll(native, "GOARCH=a", "GOARCH=w")
+	windowsPlatform := strings.Replace(lockfile.Platform, "/a", "/w", 1)
 	files := map[string]string{}
 	for _, f := range [][2]string{
 		{"source.tar.gz", tarball(t, entry{name: "README"})},
-		{"windows.zip", "PK"},
+		{"package.deb", "!<arch>"},
+		{"windows.zip", zipFile(t, entry{name: "release/longshore-transport-file.exe", content: windows})},
 		{"rebuilt.tar.gz", tarball(t, entry{name: fileName, content: native + "other"})},
 		{"native.tar.gz", tarball(t, entry{name: fileName, content: native})},
 		{"foreign #1.tar.gz", tarball(t, entry{name: fileName, content: foreign})},
@@ -57,16 +60,18 @@ func TestChecksumFileLocksEveryPlatformOfARelease(t *testing.T) {
 		lockfile.Platform: {URL: server.URL + "/v1/native.tar.gz", SHA256: digest(files["native.tar.gz"])},
 		foreignPlatform:   {URL: server.URL + "/v1/foreign%20%231.tar.gz", SHA256: digest(files["foreign #1.tar.gz"])},
 	}
+	want.Checksums[windowsPlatform] = "sha256:" + digest(windows)
+	want.Origins[windowsPlatform] = lockfile.Origin{URL: server.URL + "/v1/windows.zip", SHA256: digest(files["windows.zip"])}
 	if diff := cmp.Diff(want, lock.Plugins["file"]); diff != "" {
 		t.Errorf("entry (-want +got):\n%s", diff)
 	}
-	for _, skipped := range []string{"source.tar.gz", "windows.zip", "rebuilt.tar.gz", "foreign-v2.tar.gz"} {
+	for _, skipped := range []string{"source.tar.gz", "package.deb", "rebuilt.tar.gz", "foreign-v2.tar.gz"} {
 		if !strings.Contains(progress.String(), skipped) {
 			t.Errorf("%s was skipped silently:\n%s", skipped, &progress)
 		}
 	}
 
 	wantError(t, add("changed"), "/v1/source.tar.gz: the SHA-256 is")
-	wantError(t, add("unrelated"), "lists no .tar.gz archive with a locked plugin")
+	wantError(t, add("unrelated"), "lists no archive with a locked plugin")
 	wantError(t, add("source.tar.gz"), "it is an archive")
 }

@@ -84,7 +84,7 @@ func (r Resolver) Resolve(arg, checksum string) (Source, error) {
 
 // bundled returns the source of a bundled transport at this program's version.
 func (r Resolver) bundled(name, dir string) (Source, error) {
-	if path, ok := findFile(r.ExecutableDir, handshake.FilePrefix+name); ok {
+	if path, ok := findFile(r.ExecutableDir, handshake.FileName(name)); ok {
 		return Source{name, localFile(path, nil)}, nil
 	}
 	if path, ok := findFile(r.Checkout, dir); ok {

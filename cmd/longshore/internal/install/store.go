@@ -18,8 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/longshore-go/longshore/internal/base/filelock"
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -32,7 +31,7 @@ const (
 	storeLock  = ".lock"
 )
 
-var errNoDirectory = errors.New("there is no plugin directory; set HOME or XDG_DATA_HOME to an absolute path")
+var errNoDirectory = errors.New("there is no plugin directory; set " + homeVariable + " or XDG_DATA_HOME to an absolute path")
 
 // Store is a directory of installed plugins. One process at a time can open it.
 type Store struct {
@@ -59,7 +58,7 @@ func Open(ctx context.Context, dir string, progress io.Writer) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the plugin directory: %w; make it writable, or set XDG_DATA_HOME", err)
 	}
-	if err := acquireFlock(ctx, lock, unix.LOCK_EX, dir, progress); err != nil {
+	if err := lockFile(ctx, lock, filelock.Exclusive, dir, progress); err != nil {
 		_ = lock.Close()
 		return nil, err
 	}
@@ -69,7 +68,7 @@ func Open(ctx context.Context, dir string, progress io.Writer) (*Store, error) {
 // Close unlocks the store.
 func (s *Store) Close() { _ = s.lock.Close() }
 
-func (s *Store) path(name string) string { return filepath.Join(s.dir, handshake.FilePrefix+name) }
+func (s *Store) path(name string) string { return filepath.Join(s.dir, handshake.FileName(name)) }
 
 func (s *Store) sourcePath(name string) string { return filepath.Join(s.dir, sourcesDir, name) }
 
@@ -140,6 +139,13 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	for _, e := range entries {
 		_, _ = fmt.Fprintf(progress, "Checking %q\n", e.Name())
 		path := filepath.Join(dir, e.Name())
+		if ext := strings.ToLower(filepath.Ext(path)); ext == ".bat" || ext == ".cmd" { // it would start now, but not as an .exe file
+			return nil, fmt.Errorf("%q is a batch file; install the plugin's .exe file", e.Name())
+		}
+		// Flush the file first, because Windows can refuse that for a program that has just run.
+		if err := flush(path); err != nil {
+			return nil, err
+		}
 		d, err := process.Identify(ctx, path)
 		if start, ok := errors.AsType[*process.StartError](err); ok {
 			// Name the file without its staging path, which is about to be deleted.
@@ -162,7 +168,7 @@ func (s *Store) commit(name, staged, upgrade string) error {
 	if err := os.WriteFile(source, []byte(upgrade+"\n"), 0o644); err != nil {
 		return err
 	}
-	if err := moveInto(s.path(name), staged); err != nil {
+	if err := replace(s.path(name), staged); err != nil {
 		return err
 	}
 	return os.Rename(source, s.sourcePath(name))
@@ -170,14 +176,18 @@ func (s *Store) commit(name, staged, upgrade string) error {
 
 // moveInto flushes the file staged, and then renames it to path.
 func moveInto(path, staged string) error {
-	file, err := os.Open(staged)
+	if err := errors.Join(flush(staged), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+		return err
+	}
+	return replace(path, staged)
+}
+
+func flush(path string) error {
+	file, err := os.OpenFile(path, flushAccess, 0)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(file.Sync(), file.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
-		return err
-	}
-	return os.Rename(staged, path)
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // UpgradeSource returns the install argument that upgrades a plugin.
@@ -201,7 +211,7 @@ func (s *Store) Remove(name string) error {
 	if err := s.checkInstalled(name); err != nil {
 		return err
 	}
-	if err := os.Remove(s.path(name)); err != nil {
+	if err := remove(s.path(name), s.dir); err != nil {
 		return err
 	}
 	return os.RemoveAll(s.sourcePath(name))

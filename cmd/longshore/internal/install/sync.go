@@ -18,8 +18,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -72,15 +70,12 @@ func (s Sync) IntoDir(ctx context.Context, dir string) ([]Synced, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	guard, err := os.Open(dir)
+	unlock, err := lockDir(ctx, dir, s.Progress)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = guard.Close() }()
-	if err := acquireFlock(ctx, guard, unix.LOCK_EX, dir, s.Progress); err != nil && !errors.Is(err, errCannotLock) {
-		return nil, err
-	}
-	return s.run(ctx, dir, func(b Build) string { return filepath.Join(dir, handshake.FilePrefix+b.Name) })
+	defer unlock()
+	return s.run(ctx, dir, func(b Build) string { return filepath.Join(dir, handshake.FileName(b.Name)) })
 }
 
 func (s Sync) origin(name string) lockfile.Origin {
@@ -198,7 +193,7 @@ func (s Sync) mayHoldBuild(path string, builds []Build) bool {
 		return false
 	}
 	file := filepath.Base(path)
-	return strings.HasSuffix(file, ".tar.gz") || slices.ContainsFunc(builds, func(b Build) bool {
+	return isArchiveName(file) || slices.ContainsFunc(builds, func(b Build) bool {
 		origin := s.origin(b.Name)
 		return strings.HasPrefix(file, handshake.FilePrefix+b.Name) || file == origin.File || file == filepath.Base(origin.URL)
 	})
@@ -210,7 +205,7 @@ func (s Sync) fetchFromOrigin(ctx context.Context, stage *staging, b Build) erro
 	sourceDir, inCheckout := s.findInCheckout(b.Name)
 	switch {
 	case s.Mirror != "":
-		return fmt.Errorf("the mirror has no build with the checksum %s; add the locked executable or .tar.gz archive for %s", b.Checksum, lockfile.Platform)
+		return fmt.Errorf("the mirror has no build with the checksum %s; add the locked executable or archive for %s", b.Checksum, lockfile.Platform)
 	case inCheckout:
 		if err := s.buildFromCheckout(ctx, stage, b, sourceDir); err != nil {
 			return fmt.Errorf("%w; or pass a directory with the locked build as --mirror", err)

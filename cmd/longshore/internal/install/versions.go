@@ -53,7 +53,13 @@ func (b Build) Matches(id string) bool {
 }
 
 // Remove deletes the build.
-func (b Build) Remove() error { return os.RemoveAll(filepath.Dir(b.Path)) }
+func (b Build) Remove() error {
+	dir := filepath.Dir(b.Path)
+	if err := remove(b.Path, filepath.Dir(dir)); err != nil {
+		return err
+	}
+	return os.RemoveAll(dir)
+}
 
 // All returns the stored builds, sorted by name.
 func (v Versions) All() (builds []Build) {
@@ -143,7 +149,7 @@ func replaceFile(path string, write func(temp string) error) error {
 // isInstalled reports whether path is an executable with the given checksum.
 func isInstalled(path, sum string) bool {
 	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
+	if err != nil || !info.Mode().IsRegular() || !isExecutable(info) {
 		return false
 	}
 	got, err := process.Checksum(path)

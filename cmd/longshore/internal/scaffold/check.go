@@ -143,10 +143,11 @@ func (m Module) replaceTarget() (string, error) {
 		if dir, err = filepath.Rel(module, checkout); err != nil {
 			return "", err
 		}
-		if dir != ".." && !strings.HasPrefix(dir, "../") {
+		if dir != ".." && !strings.HasPrefix(filepath.ToSlash(dir), "../") {
 			dir = "./" + dir
 		}
 	}
+	dir = filepath.ToSlash(dir) // other systems refuse backslashes in go.mod
 	if unquotedPath.MatchString(dir) {
 		return dir, nil
 	}
