@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"runtime"
 	"syscall"
@@ -46,7 +45,7 @@ func Reserve() (port int, release func() error, err error) {
 
 // reserveBound keeps a socket bound to the port. Only Linux lets a server listen on the port meanwhile.
 func reserveBound() (port int, release func() error, err error) {
-	s, err := bind(0)
+	s, err := bind(syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -68,15 +67,15 @@ func reserveUnbound() (port int, release func() error, err error) {
 	const first, count, attempts = 10_000, 10_000, 100
 	for range attempts {
 		port = first + rand.IntN(count)
-		var lock *net.UDPConn
-		lock, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+		var lock descriptor
+		lock, err = bind(syscall.SOCK_DGRAM, port) // net.ListenUDP sets an option that Wine lacks
 		if err != nil {
 			continue
 		}
 		if err = checkFree(port); err == nil {
-			return port, lock.Close, nil
+			return port, func() error { return closeSocket(lock) }, nil
 		}
-		_ = lock.Close()
+		_ = closeSocket(lock)
 	}
 	return 0, nil, err
 }
@@ -85,20 +84,19 @@ func checkFree(port int) error {
 	// Block forks, because a child process would inherit the socket and keep the port bound until its exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	s, err := bind(port)
+	s, err := bind(syscall.SOCK_STREAM, port)
 	if err != nil {
 		return err
 	}
 	return closeSocket(s)
 }
 
-// bind returns a TCP socket that is bound to a port of 127.0.0.1. With 0, the kernel picks the port.
-func bind(port int) (socket descriptor, err error) {
-	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+// bind returns a socket that is bound to a port of 127.0.0.1. With 0, the kernel picks the port.
+func bind(kind, port int) (socket descriptor, err error) {
+	s, err := newSocket(kind)
 	if err != nil {
 		return 0, os.NewSyscallError("socket", err)
 	}
-	syscall.CloseOnExec(s)
 	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}); err != nil {
 		return 0, errors.Join(os.NewSyscallError("bind", err), closeSocket(s))
 	}
