@@ -71,7 +71,7 @@ install: ## install the CLI and the transport plugins into GOBIN (default ~/go/b
 
 DIST      ?= $(BIN)/dist
 DISTFLAGS ?= -trimpath -buildvcs=true
-PLATFORMS ?= linux/amd64 linux/arm linux/arm64 darwin/amd64 darwin/arm64
+PLATFORMS ?= linux/amd64 linux/arm linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 
 .PHONY: dist
 dist: ## build release archives and checksums for PLATFORMS into bin/dist/

@@ -3,7 +3,8 @@
 # Installs the Debian packages that the integration tests need, builds the
 # SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ, Apicurio, moto, GoReleaser,
 # Zensical and the Python peers. Without apt-get it lists the missing packages and fails.
-# The argument "chaos" adds the programs that drop packets, and "guest" those that build and run a virtual machine.
+# The argument "chaos" adds the programs that drop packets, "guest" those that build and run a virtual machine,
+# and "windows" those that unpack and isolate Wine.
 set -euo pipefail
 
 # Debian's packages of these are too old.
@@ -37,13 +38,17 @@ command -v cc >/dev/null || missing+=(gcc)
 # With micromamba, rabbitmq.sh installs a newer version than Debian's.
 command -v micromamba >/dev/null || [ -d /usr/lib/rabbitmq/bin ] || missing+=(rabbitmq-server)
 command -v "${CHROMIUM:-chromium}" google-chrome >/dev/null || missing+=(chromium fonts-dejavu-core)
-if [ "${1:-}" = chaos ]; then
+if [[ ${1:-} = chaos || ${1:-} = windows ]]; then
 	PATH=$PATH:/usr/sbin command -v ip >/dev/null || missing+=(iproute2)
+fi
+if [ "${1:-}" = chaos ]; then
 	PATH=$PATH:/usr/sbin command -v nft >/dev/null || missing+=(nftables)
 fi
-if [ "${1:-}" = guest ]; then
+if [[ ${1:-} = guest || ${1:-} = windows ]]; then
 	command -v mmdebstrap >/dev/null || missing+=(mmdebstrap)
 	[ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing+=(debian-archive-keyring)
+fi
+if [ "${1:-}" = guest ]; then
 	PATH=$PATH:/usr/sbin command -v mkfs.ext4 >/dev/null || missing+=(e2fsprogs)
 	command -v qemu-system-x86_64 >/dev/null || missing+=(qemu-system-x86)
 	command -v qemu-img >/dev/null || missing+=(qemu-utils)

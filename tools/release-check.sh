@@ -11,7 +11,7 @@ go=${GO:-go}
 # The oldest widely used and the newest version of each broker, except those that CI runs.
 # docs/reference/tested.md must name each. The part "brokers" stands for all of them.
 brokers='kafka-3.7.2 nats-2.10.29 rabbitmq-3.12.13 pulsar-3.0.7 pulsar-5.0.2 mosquitto-2.0.20 postgres-14 postgres-18'
-all="race portable platforms arm guest simulate volume planted replica move $brokers crash chaos"
+all="race portable platforms arm guest windows simulate volume planted replica move $brokers crash chaos"
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
@@ -90,6 +90,12 @@ emulate() { # SCRIPT TESTS
 	go_test -tags integration,emulation -timeout 2h -v ./test/e2e -run "$2"
 }
 
+under_wine() {
+	./tools/needs.sh windows || return
+	./tools/wine.sh >/dev/null || return "$not_installed"
+	./tools/windows.sh
+}
+
 run_part() {
 	case $1 in
 	race) make test-race ;;
@@ -97,6 +103,7 @@ run_part() {
 	platforms) on_platforms ;;
 	arm) make needs && emulate qemu-user.sh '^TestArm$' ;;
 	guest) ./tools/needs.sh guest && emulate guest.sh '^TestGuest' ;;
+	windows) under_wine ;;
 	volume)
 		make needs &&
 			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&

@@ -44,13 +44,27 @@ jobs:
       - run: make demo
       - run: make test
 
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 60
+    steps:
+      - run: git config --global core.autocrlf false # tests compare files byte by byte
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with:
+          go-version: '1.27'
+          check-latest: true
+      - run: go install ./cmd/longshore ./plugins/...
+      - run: longshore demo
+      - run: go test ./host ./host/hosttest ./host/journal ./host/service ./pluginapi/... ./internal/plugin/process ./internal/base/...
+
   release-check:
     if: github.ref_type == 'tag'
     uses: ./.github/workflows/release-check.yml
 
   release:
     if: github.ref_type == 'tag'
-    needs: [linux, macos, release-check]
+    needs: [linux, macos, windows, release-check]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -67,6 +81,6 @@ jobs:
       - run: make dist
       - name: Create a draft release
         # The pattern matches only if the executables carry the tag's version.
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes bin/dist/longshore_"$GITHUB_REF_NAME"_*.tar.gz bin/dist/SHA256SUMS
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes bin/dist/longshore_"$GITHUB_REF_NAME"_* bin/dist/SHA256SUMS
         env:
           GH_TOKEN: ${{ github.token }}
