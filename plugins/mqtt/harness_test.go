@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -31,7 +30,7 @@ func pluginPath(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
 }
 
-// killPlugin sends SIGKILL to the process whose pid appears in a log line.
+// killPlugin kills the process whose pid appears in a log line.
 func killPlugin(t *testing.T, line string) {
 	t.Helper()
 	var pid int
@@ -39,7 +38,7 @@ func killPlugin(t *testing.T, line string) {
 	if _, err := fmt.Sscan(rest, &pid); err != nil || pid <= 1 {
 		t.Fatalf("no process in %q: %v", line, err)
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+	if err := programtest.Kill(pid); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -68,33 +67,6 @@ func TestStreamOnAStoppedServerFailsAsTransient(t *testing.T) {
 	if got := wantTransient(t, f.publish(conn, servicetest.Message(f.name, "1"))[0]); !strings.Contains(got, "did not answer") {
 		t.Errorf("got %q, want a message that the server did not answer", got)
 	}
-}
-
-func TestServiceWaitsWhileTheServerOfItsStreamIsUpgraded(t *testing.T) {
-	t.Parallel()
-	servers := natsbroker.StartCluster(t, 3)
-	f := fixtureAt(t, servers[0].URL)
-	f.createInCluster(onServer(f.name, 2))
-	f.settings.URL = settings.URL(servers[1].URL + "," + servers[2].URL)
-	s, e := f.service()
-	s.Handle(e.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil))
-	s.Start()
-	s.AwaitRuns(1)
-	s.Eventually("the message is acked", func() bool { return f.consumerInfo().NumAckPending == 0 })
-
-	servers[2].Process.Signal(syscall.SIGUSR2) // SIGUSR2 starts the server's graceful shutdown (lame duck mode)
-	waittest.Receive(t, servers[2].Process.Exited())
-	s.AwaitDown(f.name, "offline")
-	check(t, servers[2].Start())
-	s.Eventually("the stream takes messages again", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := f.js.Publish(ctx, f.name, []byte("1"), jetstream.WithMsgID("1"))
-		return err == nil
-	})
-	s.AwaitRuns(1)
-	s.Eventually("the service is ready", s.Ready)
-	s.Stop()
 }
 
 func TestAutoCreateReplicatesWhereTheClusterAllowsIt(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -85,7 +86,7 @@ func (o *output) collect() {
 // openOn connects an endpoint that prints to out. It takes ownership of out and closes it.
 func openOn(t *testing.T, set settings.Settings, out *os.File) *fixture {
 	t.Helper()
-	inR, inW, err := os.Pipe()
+	inR, inW, err := childproc.InputPipe()
 	if err != nil {
 		t.Fatal(err)
 	}

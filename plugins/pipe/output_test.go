@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -209,7 +210,7 @@ func TestNextStageGone(t *testing.T) {
 // While nobody reads the output, a bounded number of publishes wait. When Close times out, those that
 // were never written are refused.
 func TestBlockedOutput(t *testing.T) {
-	r, w, err := os.Pipe()
+	r, w, err := childproc.OutputPipe()
 	if err != nil {
 		t.Fatal(err)
 	}

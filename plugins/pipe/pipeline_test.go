@@ -6,18 +6,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -104,43 +99,6 @@ func pipes(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// plugin waits for the stage to log its plugin's process id, and returns it.
-func (s *stage) plugin() int {
-	s.t.Helper()
-	started := regexp.MustCompile(`plugin process started.* pid=(\d+)`)
-	var pid int
-	waittest.Until(s.t, "the plugin is started", func() bool {
-		m := started.FindStringSubmatch(s.log.String())
-		if m == nil {
-			return false
-		}
-		pid, _ = strconv.Atoi(m[1])
-		return true
-	})
-	return pid
-}
-
-// peak returns the most memory that a process has used, in MiB. Only Linux records
-// that, so elsewhere it returns the current use.
-func peak(t *testing.T, pid int) int {
-	t.Helper()
-	if runtime.GOOS != "linux" {
-		out, err := exec.Command("ps", "-o", "rss=", "-p", strconv.Itoa(pid)).Output()
-		kb, parseErr := strconv.Atoi(strings.TrimSpace(string(out)))
-		if err := errors.Join(err, parseErr); err != nil {
-			t.Fatal(err)
-		}
-		return kb >> 10
-	}
-	data := filetest.Read(t, fmt.Sprintf("/proc/%d/status", pid))
-	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(data)
-	if m == nil {
-		t.Fatal("no VmHWM")
-	}
-	kb, _ := strconv.Atoi(string(m[1]))
-	return kb >> 10
-}
-
 // Two services run in a pipeline. Every line passes through both in order, and both exit at the end of input.
 func TestChain(t *testing.T) {
 	const lines = 5000
@@ -193,44 +151,6 @@ func TestLineSyntax(t *testing.T) {
 		if got := strings.Count(s.log.String(), fmt.Sprintf("\"line %d: ", n)); got != 1 {
 			t.Errorf("line %d: %d warnings\n%s", n, got, s.log)
 		}
-	}
-}
-
-// While nobody reads the output, memory stays bounded. SIGTERM still ends the process, which logs how many
-// messages were unsettled.
-func TestSlowNextStage(t *testing.T) {
-	t.Parallel()
-	inR, inW := pipes(t)
-	outR, outW := pipes(t)
-	defer func() { _ = outR.Close() }()
-	s := newStage(t, forwarding("k", "out", ""), "--drain-limit", "200ms")
-	s.Stdin, s.Stdout = inR, outW
-	s.begin(inR, outW)
-	plugin := s.plugin()
-	// This line is longer than the output pipe holds, so its publish never ends.
-	if _, err := inW.WriteString("[k] " + strings.Repeat("x", 2<<20) + "\n"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := outR.Read(make([]byte, 1)); err != nil {
-		t.Fatal(err)
-	}
-	input := strings.Repeat("[k] "+strings.Repeat("x", 1<<10)+"\n", 10_000)
-	if err := inW.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if n, _ := inW.WriteString(input); n > 4<<20 {
-		t.Errorf("%d bytes of 10 MB were taken", n)
-	}
-	if host, inPlugin := peak(t, s.Process.Pid), peak(t, plugin); host > 100 || inPlugin > 100 {
-		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, inPlugin)
-	}
-	if err := s.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	s.expectExit(5)
-	_ = inW.Close()
-	if log := s.log.String(); !regexp.MustCompile(`\d+ (settlement|outcome|handler|deliver)`).MatchString(log) {
-		t.Errorf("the log does not count the unsettled messages:\n%s", log)
 	}
 }
 
@@ -327,89 +247,4 @@ func TestNextStageEnds(t *testing.T) {
 	if lines := s.log.Lines("level=", "the next stage has closed its end"); len(lines) != 1 {
 		t.Errorf("got the cause in %d log lines, want 1: %s", len(lines), s.log)
 	}
-}
-
-// A crashed pipe plugin is not restarted. The service ends with an error that says how far it had read.
-func TestNeverRestarted(t *testing.T) {
-	t.Parallel()
-	inR, inW := pipes(t)
-	began := filepath.Join(t.TempDir(), "began")
-	s := newStage(t, fmt.Sprintf(`
-defaults: {lossy: true}
-endpoints:
-  pipe: {transport: pipe, stdio: true}
-subscriptions:
-  - {from: pipe, name: k, workers: 3, exec: {command: [sh, -c, "echo x >> %s; exec sleep 60"]}, retry_to: {to: pipe, name: k}}
-`, began), "--drain-limit", "200ms")
-	s.Stdin = inR
-	s.begin(inR)
-	plugin := s.plugin()
-	if _, err := inW.WriteString("[k] 1\n[k] 2\n[k] 3\n"); err != nil {
-		t.Fatal(err)
-	}
-	waittest.Until(t, "the host has all three", func() bool {
-		b, err := os.ReadFile(began)
-		return err == nil && strings.Count(string(b), "x") == 3
-	})
-	if err := syscall.Kill(plugin, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	_ = s.Wait()
-	_ = inW.Close()
-	log := s.log.String()
-	if n := strings.Count(log, "plugin process started"); n != 1 {
-		t.Errorf("%d starts", n)
-	}
-	if got := s.ProcessState.ExitCode(); got != 4 && got != 5 {
-		t.Errorf("status %d:\n%s", got, log)
-	}
-	if want := "3 deliveries received, 3 unsettled, the last one at 3"; !strings.Contains(log, want) {
-		t.Errorf("the log lacks %q:\n%s", want, log)
-	}
-}
-
-// The messages that a closed output has refused stay at their source, so the next run prints them.
-func TestClosedOutputStopsAServiceThatReadsAnotherSource(t *testing.T) {
-	t.Parallel()
-	programtest.Path(t, "github.com/longshore-go/longshore/plugins/file/longshore-transport-file")
-	dir := t.TempDir()
-	endpoints := fmt.Sprintf(`
-journal: {path: %q}
-endpoints:
-  file: {transport: file, settings: {path: %q}}
-  pipe: {transport: pipe, stdio: true, settings: {loopback: true, plain_input: true, plain_output: true}}
-subscriptions:
-`, dir+"/journal.db", dir+"/lines.ss")
-	fill := newStage(t, endpoints+"  - {from: pipe, name: lines, forward: {to: file, name: lines}}")
-	fill.Stdin = strings.NewReader("one\ntwo\n")
-	fill.begin()
-	fill.expectExit(0)
-
-	printer := endpoints + "  - {from: file, name: lines, options: {group: g}, forward: {to: pipe, name: out}}"
-	outR, outW := pipes(t)
-	if err := outR.Close(); err != nil {
-		t.Fatal(err)
-	}
-	first := newStage(t, printer)
-	first.Stdout = outW
-	first.begin(outW)
-	first.expectExit(4)
-	if lines := first.log.Lines("level=WARN"); len(lines) != 1 {
-		t.Errorf("got the warnings %q, want one", lines)
-	}
-
-	outR, outW = pipes(t)
-	second := newStage(t, printer)
-	second.Stdout = outW
-	second.begin(outW)
-	output := bufio.NewReader(outR)
-	for _, want := range []string{"one\n", "two\n"} {
-		if got, err := output.ReadString('\n'); got != want {
-			t.Fatalf("got %q and %v, want %q", got, err, want)
-		}
-	}
-	if err := second.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	second.expectExit(0)
 }

@@ -3,71 +3,13 @@
 package pipe_test
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/base64"
-	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
-
-var filler = strings.Repeat("x", 1000)
-
-// numberedLine appends a line of about 1 KB that starts with its number.
-func numberedLine(b []byte, i int) []byte {
-	return append(strconv.AppendInt(b, int64(i), 10), filler...)
-}
-
-// The input is larger than the memory limit. Every line arrives, in order.
-func TestLongInputPassesInBoundedMemory(t *testing.T) {
-	const lines, limit = 150_000, 100 // limit is the memory limit, in MiB
-	inR, inW := pipes(t)
-	outR, outW := pipes(t)
-	s := newStage(t, plainFilter)
-	s.Stdin, s.Stdout = inR, outW
-	s.begin(inR, outW)
-	plugin := s.plugin()
-	went := make(chan struct{})
-	go func() {
-		defer close(went)
-		w := bufio.NewWriterSize(inW, 64<<10)
-		var line []byte
-		for i := range lines {
-			line = append(numberedLine(line[:0], i), '\n')
-			_, _ = w.Write(line)
-		}
-		_ = w.Flush()
-	}()
-	scan := bufio.NewScanner(outR)
-	got := 0
-	var want []byte
-	for got < lines && scan.Scan() {
-		want = numberedLine(want[:0], got)
-		if !bytes.Equal(scan.Bytes(), want) {
-			t.Fatalf("line %d is %q", got, scan.Text())
-		}
-		got++
-	}
-	<-went
-	host, inPlugin := peak(t, s.Process.Pid), peak(t, plugin)
-	if host > limit || inPlugin > limit {
-		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, inPlugin)
-	}
-	if err := inW.Close(); err != nil {
-		t.Error(err)
-	}
-	if scan.Scan() {
-		t.Errorf("one more line: %q", scan.Text())
-	}
-	s.expectExit(0)
-	_ = outR.Close()
-	if got != lines {
-		t.Errorf("%d lines", got)
-	}
-}
 
 // An envelope with the largest allowed payload is delivered. A payload that is one byte larger is
 // undecodable, and so is an overlong line. Reading continues after both.

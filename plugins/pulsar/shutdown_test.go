@@ -8,17 +8,17 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// killPlugin kills the service's plugin process with SIGKILL.
+// killPlugin kills the service's plugin process.
 func (s *service) killPlugin() {
 	s.t.Helper()
 	var pid int
@@ -27,7 +27,7 @@ func (s *service) killPlugin() {
 	if _, err := fmt.Sscan(rest, &pid); err != nil || pid <= 1 {
 		s.t.Fatalf("no process in %q: %v", lines, err)
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+	if err := programtest.Kill(pid); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -5,6 +5,7 @@ package zmq_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -85,10 +86,14 @@ func TestConfigureRefuses(t *testing.T) {
 }
 
 func TestConfigureAcceptsValidAddresses(t *testing.T) {
-	for _, s := range []string{
-		`"bind":"tcp://*:5555"`, `"bind":"tcp://127.0.0.1:0"`, `"bind":"tcp://[::1]:5555"`, `"bind":"ipc:///run/jobs.sock"`, `"bind":"ipc://jobs.sock"`,
-		`"connect":["tcp://broker.example:5555","ipc:///run/jobs.sock"]`, `"connect":["tcp://[::1]:5555"],"security":"null","heartbeat":"1s"`,
-	} {
+	valid := []string{
+		`"bind":"tcp://*:5555"`, `"bind":"tcp://127.0.0.1:0"`, `"bind":"tcp://[::1]:5555"`,
+		`"connect":["tcp://[::1]:5555"],"security":"null","heartbeat":"1s"`,
+	}
+	if slices.Contains(networks(), "ipc") {
+		valid = append(valid, `"bind":"ipc:///run/jobs.sock"`, `"bind":"ipc://jobs.sock"`, `"connect":["tcp://broker.example:5555","ipc:///run/jobs.sock"]`)
+	}
+	for _, s := range valid {
 		for _, pattern := range []string{"queue", "fan-out", "rpc"} {
 			raw := fmt.Sprintf(`{"pattern":%q,%s}`, pattern, s)
 			if _, err := zmq.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions([]byte(raw))}); err != nil {

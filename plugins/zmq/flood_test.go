@@ -142,7 +142,7 @@ func reportedLost(t testing.TB, log fmt.Stringer) (n int) {
 // Readers shut down one after another during a flood, in different ways. Every confirmed message is
 // either handled exactly once or logged as lost.
 func TestShutdownDuringFloodAccountsForEveryMessage(t *testing.T) {
-	for _, network := range []string{"tcp", "ipc"} {
+	for _, network := range networks() {
 		t.Run(network+"/reader dials", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, false, 6) })
 		// Fewer shutdowns here, because the sender's reconnect delay grows each time.
 		t.Run(network+"/reader binds", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, true, 4) })

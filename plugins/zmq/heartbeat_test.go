@@ -3,9 +3,7 @@
 package zmq_test
 
 import (
-	"bytes"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -15,8 +13,6 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -85,32 +81,6 @@ func TestSenderWithoutHeartbeatsIsSentNothingWhileHandlersAreBusy(t *testing.T) 
 			t.Errorf("got %q, %v, want nothing", command, err)
 		}
 	})
-}
-
-func TestIPCSenderIsKeptAliveWithoutAPingOnlyIfItSpeaksZMTP31(t *testing.T) {
-	t.Parallel()
-	b := connect(t, binds(settings.PatternQueue, "ipc://"+tempdir.Short(t)+"/s"), reading("jobs"))
-	old, current := dialPeer(t, b.address(), zmq4.Push, ""), dialRaw(t, b.address())
-	old.send("jobs", "", "1")
-	var err error
-	if current.conn, err = zmtp.Open(t.Context(), zmtp31{current.nc}, zmtp.Options{Type: zmq4.Push, MaxMessage: 1 << 20}); err != nil {
-		t.Fatal(err)
-	}
-	_ = current.nc.SetDeadline(time.Now().Add(servicetest.Timeout))
-	current.send("jobs", "", "2")
-	current.expectPong()
-	current.expectPong()
-	_ = old.nc.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-	if command, _, err := old.read(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the ZMTP 3.0 peer got %q, %v, want nothing", command, err)
-	}
-}
-
-// zmtp31 is a connection that rewrites the ZMTP version in its outgoing greeting from 3.0 to 3.1.
-type zmtp31 struct{ net.Conn }
-
-func (c zmtp31) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.Replace(b, []byte("\x7f\x03\x00"), []byte("\x7f\x03\x01"), 1))
 }
 
 func TestDisconnectAfterAHiddenFirstPingIsLogged(t *testing.T) {

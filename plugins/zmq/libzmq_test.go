@@ -67,7 +67,7 @@ const (
 
 // Readers shut down during a flood from libzmq. The only unlogged losses are those inside libzmq.
 func TestShutdownDuringFloodFromLibzmq(t *testing.T) {
-	for _, network := range []string{"tcp", "ipc"} {
+	for _, network := range networks() {
 		for _, binding := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/reader binds=%v", network, binding), func(t *testing.T) { t.Parallel(); stopInFloodOfLibzmq(t, network, binding) })
 		}

@@ -109,6 +109,6 @@ func (in *Intake) dropBacklog() uint64 {
 func backlogError(err error) error {
 	return &packet.ProtocolError{
 		Code: packet.CodeReceiveMaximum, Type: packets.PUBLISH,
-		Reason: fmt.Sprintf("cannot keep the messages beyond receive_maximum in a temporary file: %v; check TMPDIR, or upgrade the broker", err),
+		Reason: fmt.Sprintf("cannot keep the messages beyond receive_maximum in a temporary file: %v; check %s, or upgrade the broker", err, tempDirVariable),
 	}
 }

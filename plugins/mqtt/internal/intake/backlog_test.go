@@ -50,7 +50,7 @@ func (r *receiver) skip(n int) {
 
 func TestBacklogWaitsOnDiskAndKeepsItsOrder(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv("TMPDIR", dir)
+	t.Setenv(intake.TempDirVariable, dir)
 	synctest.Test(t, func(t *testing.T) {
 		b, rc := overrun(t, intake.Session{})
 		other := b.open("b", 1)
@@ -93,11 +93,11 @@ func TestBacklogEndsWithItsLink(t *testing.T) {
 }
 
 func TestBacklogWithoutATemporaryDirectoryEndsTheLink(t *testing.T) {
-	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	t.Setenv(intake.TempDirVariable, filepath.Join(t.TempDir(), "missing"))
 	b, _ := overrun(t, intake.Session{})
 	b.send(q1(1, "a", "1", "a"))
 	want(t, "abort code", b.link.abortCode(), packet.CodeReceiveMaximum)
-	want(t, "names the fix", strings.Contains(b.link.ended.Error(), "TMPDIR"), true)
+	want(t, "names the fix", strings.Contains(b.link.ended.Error(), intake.TempDirVariable), true)
 }
 
 func TestIdenticalMessagesBeyondTheReceiveMaximumAreDistinct(t *testing.T) {

@@ -99,3 +99,5 @@ func (in *Intake) CheckTotals() string {
 	}
 	return ""
 }
+
+const TempDirVariable = tempDirVariable

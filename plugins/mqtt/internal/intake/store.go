@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 const (
@@ -144,17 +146,7 @@ func (s *store) writable() (*segment, error) {
 }
 
 // createUnlinked creates a temporary file that has no name, so that a crash leaves nothing behind.
-func createUnlinked() (*os.File, error) {
-	f, err := os.CreateTemp("", "longshore-mqtt-")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		_ = f.Close() // nothing was written
-		return nil, err
-	}
-	return f, nil
-}
+func createUnlinked() (*os.File, error) { return osfile.CreateUnnamed(os.TempDir(), "longshore-mqtt-") }
 
 func (s *store) usage() (size, used int64) {
 	for _, seg := range s.segments {

@@ -5,7 +5,6 @@ package peering
 import (
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,13 +13,12 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
+	for _, address := range bindAddresses(t) {
 		const many = 100
 		s := serve(t, zmq4.Pull, withBind(t, address, func(c *Config) { c.HandshakeTimeout = time.Hour }))
 		for range many {
@@ -74,19 +72,6 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 	if got := s.log.Lines("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
-}
-
-// A SUB peer cannot talk to a PULL socket. It is disconnected, with a warning that names both types.
-func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
-	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+tempdir.Short(t)+"/s"))
-	nc := dialRaw(t, s.Addresses()[0])
-	began := time.Now()
-	_, _ = zmtp.Open(t.Context(), nc, zmtp.Options{Type: zmq4.Sub, MaxMessage: 1})
-	if !waitClosed(nc) {
-		t.Error("the connection is still open")
-	}
-	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
-	expectWarning(t, s, began, "SUB", "PULL", fmt.Sprintf("(process %d)", os.Getpid()))
 }
 
 func TestMaxPeers(t *testing.T) {

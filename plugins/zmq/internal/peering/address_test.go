@@ -8,14 +8,16 @@ import (
 	"testing"
 )
 
+type addressCase struct {
+	text   string
+	bind   bool
+	want   string // the result of String, or "" if the address is invalid
+	reason string // text that the error must contain
+}
+
 func TestAddresses(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		text   string
-		bind   bool
-		want   string // the result of String, or "" if the address is invalid
-		reason string // text that the error must contain
-	}{
+	checkAddresses(t, []addressCase{
 		{text: "tcp://127.0.0.1:5555", want: "tcp://127.0.0.1:5555"},
 		{text: "tcp://broker.example:5555", want: "tcp://broker.example:5555"},
 		{text: "tcp://[::1]:5555", want: "tcp://[::1]:5555"},
@@ -23,8 +25,6 @@ func TestAddresses(t *testing.T) {
 		{text: "tcp://*:5555", bind: true, want: "tcp://*:5555"},
 		{text: "tcp://*:*", bind: true, want: "tcp://*:0"},
 		{text: "tcp://127.0.0.1:0", bind: true, want: "tcp://127.0.0.1:0"},
-		{text: "ipc:///run/x.sock", want: "ipc:///run/x.sock"},
-		{text: "ipc://x.sock", bind: true, want: "ipc://x.sock"},
 
 		{text: "tcp://*:5555", reason: "cannot connect to *"},
 		{text: "tcp://127.0.0.1:0", reason: "fixed port"},
@@ -42,13 +42,12 @@ func TestAddresses(t *testing.T) {
 		{text: "TCP://127.0.0.1:5555", reason: "only tcp and ipc"},
 		{text: "127.0.0.1:5555", reason: "tcp and ipc"},
 		{text: "", reason: "tcp and ipc"},
-		{text: "ipc://", reason: "file name is missing"},
-		{text: "ipc:///run/", reason: "file name is missing"},
-		{text: "ipc://@abstract", reason: "abstract socket"},
-		{text: "ipc://*", bind: true, reason: "wildcard"},
-		{text: "ipc:///" + strings.Repeat("x", maxPath), reason: "bytes; the limit is"},
-		{text: "ipc:///a\x00b", reason: "zero byte"},
-	} {
+	})
+}
+
+func checkAddresses(t *testing.T, cases []addressCase) {
+	t.Helper()
+	for _, c := range cases {
 		a, err := ParseAddress(c.text, c.bind)
 		if c.want != "" {
 			if err != nil || a.String() != c.want {

@@ -15,7 +15,6 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
@@ -146,7 +145,7 @@ func TestOnlyAbnormalDisconnectsAreLogged(t *testing.T) {
 
 // HungUp detects a disconnect even while the peer's last message is unread.
 func TestHungUp(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
+	for _, address := range bindAddresses(t) {
 		hold := make(chan struct{})
 		s := serve(t, zmq4.Router, withBind(t, address, func(c *Config) {
 			c.Serve = func(p *Peer) error { <-hold; return nil }

@@ -4,12 +4,9 @@ package peering
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,9 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/base/backoff"
-	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
@@ -176,12 +171,9 @@ func TestFailedLookupOrHandshakeOnReconnectIsReportedAndRetried(t *testing.T) {
 }
 
 func TestReconnectsAfterPeerRestarts(t *testing.T) {
-	for _, c := range []struct{ name, address string }{
-		{"tcp", fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t))},
-		{"ipc", "ipc://" + tempdir.Short(t) + "/s"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			other := serve(t, zmq4.Pull, withBind(t, c.address))
+	for _, bind := range bindAddresses(t) {
+		t.Run(bind[:len(TCP)], func(t *testing.T) {
+			other := serve(t, zmq4.Pull, withBind(t, bind))
 			address := other.Addresses()[0]
 			s := serve(t, zmq4.Push, withConnect(t, address))
 			var want []string
@@ -220,8 +212,7 @@ func trim(all []string) []string {
 
 // With several addresses, each disconnect is logged. The link stays up while any address is connected.
 func TestSeveralAddresses(t *testing.T) {
-	folder := tempdir.Short(t)
-	first, second := "ipc://"+filepath.Join(folder, "1"), "ipc://"+filepath.Join(folder, "2")
+	first, second := slices.Min(bindAddresses(t)), slices.Min(bindAddresses(t)) // ipc where there is any, which reconnects sooner
 	one := serve(t, zmq4.Pull, withBind(t, first))
 	two := serve(t, zmq4.Pull, withBind(t, second))
 	s := serve(t, zmq4.Push, withConnect(t, first, second))
@@ -267,21 +258,5 @@ func TestPeersThatRefuse(t *testing.T) {
 	}
 	if got := s.log.Lines("level=WARN"); len(got) > 1 {
 		t.Errorf("lines: %q", got)
-	}
-}
-
-// If the socket file does not exist yet, the dialer retries until it appears.
-func TestDialWaitsForTheSocketFile(t *testing.T) {
-	path := filepath.Join(tempdir.Short(t), "s")
-	s := serve(t, zmq4.Push, withConnect(t, "ipc://"+path))
-	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
-	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
-		t.Errorf("links: %q", got)
-	}
-	other := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
-	s.peers(t, 1)
-	other.end(t)
-	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("Lstat after Close = %v, want ErrNotExist", err)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -117,7 +116,7 @@ func TestAllInterfaces(t *testing.T) {
 
 // StopListening refuses new connections and ends pending handshakes. Connected peers stay.
 func TestStopListening(t *testing.T) {
-	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
+	for _, address := range bindAddresses(t) {
 		s := serve(t, zmq4.Pull, withBind(t, address))
 		conn := dialAs(t, s.Addresses()[0], zmq4.Push)
 		s.peers(t, 1)

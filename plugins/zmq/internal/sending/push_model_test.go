@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -20,13 +21,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// pair holds both ends of one Unix socket connection to the Push under test.
+// pair holds both ends of one connection to the Push under test.
 type pair struct {
 	peer     *peering.Peer
 	far      *remote
 	reads    bool     // if false, the far end reads nothing until the final check
 	received chan int // the message numbers that the far end read; closed on disconnect
 	done     chan struct{}
+}
+
+// listenLocal prefers a Unix socket, whose small buffer soon stalls a peer that does not read.
+func listenLocal(tb testing.TB) (net.Listener, error) {
+	if runtime.GOOS == "windows" {
+		return net.Listen("tcp", "127.0.0.1:0")
+	}
+	return net.Listen("unix", tempdir.Short(tb)+"/s")
 }
 
 func newPair(tb testing.TB, l net.Listener, limits sendqueue.Limits) *pair {
@@ -44,7 +53,7 @@ func newPair(tb testing.TB, l net.Listener, limits sendqueue.Limits) *pair {
 		c, err := zmtp.Open(context.Background(), nc, zmtp.Options{Type: zmq4.Pull, MaxMessage: 1 << 20})
 		accepted <- opened{c, err}
 	}()
-	nc, err := net.Dial("unix", l.Addr().String())
+	nc, err := net.Dial(l.Addr().Network(), l.Addr().String())
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -87,7 +96,7 @@ func (x *pair) read() {
 // receives in publish order, except for messages reassigned from a stalled or disconnected peer.
 func TestPushModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		l, err := net.Listen("unix", tempdir.Short(t)+"/s")
+		l, err := listenLocal(t)
 		if err != nil {
 			rt.Fatal(err)
 		}

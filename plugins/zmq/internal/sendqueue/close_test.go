@@ -60,7 +60,7 @@ func TestPartlyWrittenIsNotSent(t *testing.T) {
 // receives must match the receipts exactly.
 func TestFates(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		network := rapid.SampledFrom([]string{"tcp", "unix"}).Draw(rt, "network")
+		network := rapid.SampledFrom(networks()).Draw(rt, "network")
 		near, far := connected(t, network)
 		defer near.Close()
 		defer far.Close()
@@ -128,7 +128,7 @@ func TestFates(t *testing.T) {
 }
 
 func TestWriteFails(t *testing.T) {
-	for _, network := range []string{"tcp", "unix"} {
+	for _, network := range networks() {
 		t.Run(network, func(t *testing.T) {
 			near, far := connected(t, network)
 			q := New(near, Limits{Messages: 1 << 20})

@@ -110,7 +110,7 @@ func TestSharedMemory(t *testing.T) {
 	var all []*Queue
 	var ends []net.Conn
 	for range 3 {
-		near, far := connected(t, "unix")
+		near, far := narrow(t)
 		all, ends = append(all, New(near, Limits{Memory: memory})), append(ends, far)
 	}
 	m := &core.Message{Name: "events", Payload: bytes.Repeat([]byte("x"), 1<<20)}

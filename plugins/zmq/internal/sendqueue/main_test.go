@@ -4,7 +4,9 @@ package sendqueue
 
 import (
 	"context"
+	"errors"
 	"net"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -96,4 +98,25 @@ func untilDrained(tb testing.TB, q *Queue) context.Context {
 		<-q.done
 	}()
 	return ctx
+}
+
+// networks returns the networks that this system supports.
+func networks() []string {
+	if runtime.GOOS == "windows" {
+		return []string{"tcp"}
+	}
+	return []string{"tcp", "unix"}
+}
+
+// narrow returns both ends of a connection that buffers much less than a megabyte.
+func narrow(tb testing.TB) (near, far net.Conn) {
+	tb.Helper()
+	if runtime.GOOS != "windows" {
+		return connected(tb, "unix")
+	}
+	near, far = connected(tb, "tcp")
+	if err := errors.Join(near.(*net.TCPConn).SetWriteBuffer(writeBytes), far.(*net.TCPConn).SetReadBuffer(writeBytes)); err != nil {
+		tb.Fatal(err)
+	}
+	return near, far
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func TestWritesInOrder(t *testing.T) {
-	for _, network := range []string{"tcp", "unix"} {
+	for _, network := range networks() {
 		t.Run(network, func(t *testing.T) {
 			near, far := connected(t, network)
 			q := New(near, Limits{Messages: 1 << 20})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -216,7 +217,8 @@ func TestReaderWaitEnds(t *testing.T) {
 				}
 			}()
 			tt.end(ours, peer)
-			if err := <-done; !errors.Is(err, tt.want) {
+			errno, _ := errors.AsType[syscall.Errno](tt.want)
+			if err := <-done; !errors.Is(err, tt.want) && !syserr.Is(err, errno) {
 				t.Errorf("%v, want %v", err, tt.want)
 			}
 		})

@@ -1,24 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package peering
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
+	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
 // leaveStaleSocket creates the socket file that a killed process would leave behind.
@@ -216,4 +223,52 @@ func TestRollingRestart(t *testing.T) {
 	if got := filetest.Names(t, folder); len(got) != 0 {
 		t.Errorf("directory contains %q after the new instance closed", got)
 	}
+}
+
+func TestIPCAddresses(t *testing.T) {
+	t.Parallel()
+	checkAddresses(t, []addressCase{
+		{text: "ipc:///run/x.sock", want: "ipc:///run/x.sock"},
+		{text: "ipc://x.sock", bind: true, want: "ipc://x.sock"},
+		{text: "ipc://", reason: "file name is missing"},
+		{text: "ipc:///run/", reason: "file name is missing"},
+		{text: "ipc://@abstract", reason: "abstract socket"},
+		{text: "ipc://*", bind: true, reason: "wildcard"},
+		{text: "ipc:///" + strings.Repeat("x", maxPath), reason: "bytes; the limit is"},
+		{text: "ipc:///a\x00b", reason: "zero byte"},
+	})
+}
+
+// bindAddresses returns an address of each network.
+func bindAddresses(t *testing.T) []string {
+	return []string{fmt.Sprintf("tcp://127.0.0.1:%d", freeport.Hold(t)), "ipc://" + tempdir.Short(t) + "/s"}
+}
+
+// If the socket file does not exist yet, the dialer retries until it appears.
+func TestDialWaitsForTheSocketFile(t *testing.T) {
+	path := filepath.Join(tempdir.Short(t), "s")
+	s := serve(t, zmq4.Push, withConnect(t, "ipc://"+path))
+	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
+	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], syscall.ENOENT.Error()) {
+		t.Errorf("links: %q", got)
+	}
+	other := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
+	s.peers(t, 1)
+	other.end(t)
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Lstat after Close = %v, want ErrNotExist", err)
+	}
+}
+
+// A SUB peer cannot talk to a PULL socket. It is disconnected, with a warning that names both types.
+func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
+	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+tempdir.Short(t)+"/s"))
+	nc := dialRaw(t, s.Addresses()[0])
+	began := time.Now()
+	_, _ = zmtp.Open(t.Context(), nc, zmtp.Options{Type: zmq4.Sub, MaxMessage: 1})
+	if !waitClosed(nc) {
+		t.Error("the connection is still open")
+	}
+	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
+	expectWarning(t, s, began, "SUB", "PULL", fmt.Sprintf("(process %d)", os.Getpid()))
 }
