@@ -3,7 +3,6 @@
 package term
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,21 +11,12 @@ import (
 
 var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_./:-]+$`)
 
-// ShellQuote returns word as one argument of a suggested command. The result is safe to print.
+// ShellQuote returns word as one argument of a suggested command, for PowerShell on Windows and for bash
+// elsewhere. The result is safe to print.
 func ShellQuote(word string) string {
 	if shellSafe.MatchString(word) {
 		return word
 	}
-	if utf8.ValidString(word) && !strings.ContainsFunc(word, func(r rune) bool { return !strconv.IsPrint(r) }) {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	var escaped strings.Builder
-	for _, c := range []byte(word) {
-		if c < ' ' || c > '~' || strings.IndexByte(`'\!`, c) >= 0 {
-			fmt.Fprintf(&escaped, `\%03o`, c)
-		} else {
-			escaped.WriteByte(c)
-		}
-	}
-	return "$'" + escaped.String() + "'"
+	printable := utf8.ValidString(word) && !strings.ContainsFunc(word, func(r rune) bool { return !strconv.IsPrint(r) })
+	return quote(word, printable)
 }

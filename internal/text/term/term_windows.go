@@ -3,7 +3,11 @@
 package term
 
 import (
+	"fmt"
 	"os"
+	"regexp"
+	"strings"
+	"unicode/utf16"
 
 	"golang.org/x/sys/windows"
 )
@@ -17,4 +21,22 @@ func enableColors(f *os.File) bool {
 	console := windows.Handle(f.Fd())
 	var mode uint32
 	return windows.GetConsoleMode(console, &mode) == nil && windows.SetConsoleMode(console, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) == nil
+}
+
+// singleQuotes matches the characters that end a single-quoted string in PowerShell.
+var singleQuotes = regexp.MustCompile(`['\x{2018}-\x{201b}]`)
+
+func quote(word string, printable bool) string {
+	if printable {
+		return "'" + singleQuotes.ReplaceAllString(word, "$0$0") + "'"
+	}
+	var escaped strings.Builder
+	for _, c := range utf16.Encode([]rune(word)) {
+		if c < ' ' || c > '~' || strings.ContainsRune("\"$`", rune(c)) {
+			fmt.Fprintf(&escaped, "$([char]%d)", c)
+		} else {
+			escaped.WriteRune(rune(c))
+		}
+	}
+	return `"` + escaped.String() + `"`
 }
