@@ -44,6 +44,9 @@ import (
 // Under a host, os.Stdin is empty, and writes to os.Stdout and os.Stderr appear as
 // warnings in the host's log; use Settings.Logger instead. SIGINT, SIGTERM, SIGHUP
 // and SIGPIPE are ignored, because the host controls shutdown.
+//
+// On Windows, a program that the plugin starts ends with the plugin only if it was started
+// after the call to Serve.
 func Serve(t Transport) {
 	if os.Getenv(handshake.CookieKey) != handshake.CookieValue {
 		os.Exit(runStandalone(t, os.Args[1:]))

@@ -8,85 +8,18 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
-// rawPipe returns a pipe that is not registered with Go's poller, like one inherited
-// from a shell.
-func rawPipe(t *testing.T, nonblock bool) (r, w int) {
-	t.Helper()
-	var fds [2]int
-	if err := unix.Pipe(fds[:]); err != nil {
-		t.Fatal(err)
-	}
-	for _, fd := range fds {
-		if err := unix.SetNonblock(fd, nonblock); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Cleanup(func() {
-		_ = unix.Close(fds[0])
-		_ = unix.Close(fds[1])
-	})
-	return fds[0], fds[1]
-}
-
-// stdioOn returns a Stdio on duplicates of the descriptors, as NewStdio does for files.
-func stdioOn(t *testing.T, in, out int) *Stdio {
-	t.Helper()
-	dup := func(fd int) *stdStream {
-		d, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		stream, err := newStdStream(d)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return stream
-	}
-	s := newStdio(dup(in), dup(out))
-	t.Cleanup(func() { _ = s.Close() })
-	return s
-}
-
-func flags(t *testing.T, fd int) int {
-	t.Helper()
-	f, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return f & unix.O_NONBLOCK // ignore other flags: macOS sets one after the first write
-}
-
-// inBothBlockingModes runs test on blocking and non-blocking descriptors, and checks
-// that their flags do not change.
-func inBothBlockingModes(t *testing.T, test func(t *testing.T, in, out int)) {
-	for name, nonblock := range map[string]bool{"blocking": false, "non-blocking": true} {
-		t.Run(name, func(t *testing.T) {
-			in, out := rawPipe(t, nonblock)
-			before := [2]int{flags(t, in), flags(t, out)}
-			test(t, in, out)
-			if after := [2]int{flags(t, in), flags(t, out)}; after != before {
-				t.Errorf("flags: got %#x, want %#x", after, before)
-			}
-		})
-	}
-}
-
 func TestStdioReads(t *testing.T) {
-	inBothBlockingModes(t, func(t *testing.T, in, out int) {
-		s := stdioOn(t, in, out)
+	onPipes(t, func(t *testing.T, s *Stdio, send func(string) error) {
 		buf := make([]byte, 100)
-		if _, err := unix.Write(out, []byte("hello")); err != nil {
+		if err := send("hello"); err != nil {
 			t.Fatal(err)
 		}
 		if n, err := s.In.Read(t.Context(), buf); err != nil || string(buf[:n]) != "hello" {
@@ -95,7 +28,7 @@ func TestStdioReads(t *testing.T) {
 		if n, err := s.In.Read(t.Context(), nil); n != 0 || err != nil {
 			t.Errorf("read into an empty buffer: got %d, %v", n, err)
 		}
-		time.AfterFunc(20*time.Millisecond, func() { _, _ = unix.Write(out, []byte("later")) })
+		time.AfterFunc(20*time.Millisecond, func() { _ = send("later") })
 		if n, err := s.In.Read(t.Context(), buf); err != nil || string(buf[:n]) != "later" {
 			t.Errorf("got %q, %v", buf[:n], err)
 		}
@@ -103,8 +36,7 @@ func TestStdioReads(t *testing.T) {
 }
 
 func TestCancelledStdioReadLosesNoInput(t *testing.T) {
-	inBothBlockingModes(t, func(t *testing.T, in, out int) {
-		s := stdioOn(t, in, out)
+	onPipes(t, func(t *testing.T, s *Stdio, send func(string) error) {
 		buf := make([]byte, 100)
 		for range 100 { // repeat, so that cancel runs before, during and after the wait
 			ctx, cancel := context.WithCancel(t.Context())
@@ -113,7 +45,7 @@ func TestCancelledStdioReadLosesNoInput(t *testing.T) {
 				t.Fatalf("got %v", err)
 			}
 		}
-		if _, err := unix.Write(out, []byte("kept")); err != nil {
+		if err := send("kept"); err != nil {
 			t.Fatal(err)
 		}
 		ended, cancel := context.WithCancel(t.Context())
@@ -128,8 +60,7 @@ func TestCancelledStdioReadLosesNoInput(t *testing.T) {
 }
 
 func TestCloseInterruptsAStdioRead(t *testing.T) {
-	inBothBlockingModes(t, func(t *testing.T, in, out int) {
-		s := stdioOn(t, in, out)
+	onPipes(t, func(t *testing.T, s *Stdio, _ func(string) error) {
 		time.AfterFunc(20*time.Millisecond, func() { _ = s.Close() })
 		if _, err := s.In.Read(t.Context(), make([]byte, 1)); !errors.Is(err, os.ErrClosed) {
 			t.Errorf("got %v", err)
@@ -179,8 +110,7 @@ func TestStdioEndOfInput(t *testing.T) {
 
 // A write that exceeds the pipe's buffer waits for the reader and loses no data.
 func TestStdioWritesAll(t *testing.T) {
-	inBothBlockingModes(t, func(t *testing.T, in, out int) {
-		s := stdioOn(t, in, out)
+	onPipes(t, func(t *testing.T, s *Stdio, _ func(string) error) {
 		want := []byte(strings.Repeat("0123456789abcdef", 64<<10)) // 1 MiB
 		var got bytes.Buffer
 		done := make(chan error, 1)
@@ -209,8 +139,7 @@ func TestStdioWritesAll(t *testing.T) {
 }
 
 func TestCancelledStdioWriteReturnsTheBytesWritten(t *testing.T) {
-	inBothBlockingModes(t, func(t *testing.T, in, out int) {
-		s := stdioOn(t, in, out)
+	onPipes(t, func(t *testing.T, s *Stdio, _ func(string) error) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			defer cancel()
@@ -302,36 +231,3 @@ func TestNewStdioOfClosedFiles(t *testing.T) {
 	}
 }
 
-// removeRunDir removes a run directory even while files are being created in it, and ignores other paths.
-func TestRemoveRunDir(t *testing.T) {
-	root := t.TempDir()
-	dir := filepath.Join(root, "longshore-run-1")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	stop := make(chan struct{})
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			default:
-				_ = os.WriteFile(filepath.Join(dir, "file"), nil, 0o600)
-			}
-		}
-	}()
-	removeRunDir(dir)
-	close(stop)
-	<-stopped
-	if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Error("the run directory still exists")
-	}
-	for _, path := range []string{"", "longshore-run-1", root} {
-		removeRunDir(path)
-	}
-	if _, err := os.Lstat(root); err != nil {
-		t.Error("another directory was removed")
-	}
-}

@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -50,13 +51,16 @@ func newStdStream(h windows.Handle) *stdStream {
 }
 
 func duplicate(f *os.File) (*stdStream, error) {
-	self := windows.CurrentProcess()
-	var h windows.Handle
-	// The handle of a closed file has the value that stands for this process.
-	if windows.Handle(f.Fd()) == windows.InvalidHandle {
-		return nil, os.ErrClosed
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return nil, err
 	}
-	if err := windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &h, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+	var h windows.Handle
+	closedErr := conn.Control(func(original uintptr) {
+		self := windows.CurrentProcess()
+		err = windows.DuplicateHandle(self, windows.Handle(original), self, &h, 0, false, windows.DUPLICATE_SAME_ACCESS)
+	})
+	if err := errors.Join(closedErr, err); err != nil {
 		return nil, err
 	}
 	return newStdStream(h), nil

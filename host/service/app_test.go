@@ -11,10 +11,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -148,38 +146,6 @@ func (a *application) hang(event string) error {
 	return nil
 }
 
-func TestShutdownFinishesRequestsThenHandlersThenCleanups(t *testing.T) {
-	a := newApplication(t)
-	finishRequest, finishHandler := make(chan struct{}), make(chan struct{})
-	publish := a.request
-	a.request = func(w http.ResponseWriter, r *http.Request) {
-		a.events <- "request"
-		<-finishRequest
-		publish(w, r)
-	}
-	a.handle = func(context.Context, *host.Message[int]) error {
-		a.events <- "handler"
-		<-finishHandler
-		a.events <- "handled"
-		return nil
-	}
-	a.run()
-	response := a.get()
-	a.expect("request")
-
-	syscall.Kill(os.Getpid(), syscall.SIGTERM)
-	waittest.Until(t, "the port is closed", a.portClosed)
-	if a.host.Health().Ready {
-		t.Error("the service is still ready")
-	}
-	a.broker.Deliver("orders", hosttest.JSON(1))
-	a.expect("handler")
-	close(finishRequest)
-	a.expectResponse(response)
-	close(finishHandler)
-	a.expectExit(serve.ExitOK, "", "handled", "cleanup 2", "cleanup 1")
-}
-
 func TestEarlyRequestWaitsForThePublishersOfAServiceWithoutHandlers(t *testing.T) {
 	a := newApplication(t)
 	a.handle = nil
@@ -279,20 +245,6 @@ func TestFailuresStopTheWholeService(t *testing.T) {
 	})
 }
 
-func TestSignalCancelsSetup(t *testing.T) {
-	for status, cleanupErr := range map[int]error{serve.ExitOK: nil, serve.ExitInternal: errors.New("cannot flush")} {
-		a := newApplication(t)
-		a.setup = func(ctx context.Context, app *App) error {
-			<-ctx.Done()
-			app.Cleanup(func(context.Context) error { return cleanupErr })
-			return errors.New("migration interrupted")
-		}
-		a.run()
-		syscall.Kill(os.Getpid(), syscall.SIGTERM)
-		a.expectExit(status, fmt.Sprint(cleanupErr), "cleanup 2", "cleanup 1")
-	}
-}
-
 func TestShutdownAbandonsStuckWork(t *testing.T) {
 	limit := host.WithDrainLimit(100 * time.Millisecond)
 	t.Run("setup", func(t *testing.T) {
@@ -331,18 +283,6 @@ func TestShutdownAbandonsStuckWork(t *testing.T) {
 		a.stop()
 		a.expectExit(serve.ExitShutdownTimeout, "cleanup 3 of 3 did not finish", "stuck")
 	})
-}
-
-func TestSecondSignalAbortsRequestsAndSkipsCleanups(t *testing.T) {
-	a := newApplication(t, host.WithDrainLimit(0))
-	a.request = func(http.ResponseWriter, *http.Request) { a.hang("stuck") }
-	a.run()
-	a.get()
-	a.expect("stuck")
-	syscall.Kill(os.Getpid(), syscall.SIGINT)
-	waittest.Until(t, "the port is closed", a.portClosed)
-	syscall.Kill(os.Getpid(), syscall.SIGTERM)
-	a.expectExit(128+int(syscall.SIGTERM), "second signal")
 }
 
 func TestServeAfterSetupIsRefused(t *testing.T) {

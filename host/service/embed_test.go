@@ -4,19 +4,14 @@ package service
 
 import (
 	"context"
-	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/app/serve"
-	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -86,32 +81,4 @@ func TestAdminHandlerServesNoConsoleWithoutAToken(t *testing.T) {
 	expectRoute(t, admin, "/livez", http.StatusOK, "serving")
 	expectRoute(t, admin, "/", http.StatusForbidden, serve.TokenVariable)
 	expectRoute(t, admin, "/api/v1/status", http.StatusForbidden, serve.TokenVariable)
-}
-
-func TestOnlyMainNotifiesSystemd(t *testing.T) {
-	address := &net.UnixAddr{Name: filepath.Join(tempdir.Short(t), "notify"), Net: "unixgram"}
-	systemd, err := net.ListenUnixgram("unixgram", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer systemd.Close()
-	t.Setenv(serve.NotifySocketVariable, address.Name)
-
-	s, hosts := orders(t, hosttest.NewBroker(), giveUp)
-	start(t, s, hosts)()
-	embed(t, s)()
-
-	sender, err := net.DialUnix("unixgram", nil, address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sender.Close()
-	io.WriteString(sender, "end of test")
-	systemd.SetReadDeadline(time.Now().Add(waittest.Timeout))
-	for _, want := range []string{"READY=1", "end of test"} {
-		buf := make([]byte, 1024)
-		if n, err := systemd.Read(buf); string(buf[:n]) != want {
-			t.Fatalf("got the notification %q, want %q: %v", buf[:n], want, err)
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
@@ -62,11 +63,13 @@ func readRegular(path string) ([]byte, error) {
 // startsWithDirectory reports whether the first element of path, such as "run" in /run/secrets/token,
 // is an existing directory. If so, path is almost certainly not a token or password given by mistake.
 func startsWithDirectory(path string) bool {
+	volume := filepath.VolumeName(path)
+	path = filepath.ToSlash(path[len(volume):])
 	first, _, _ := strings.Cut(strings.TrimLeft(path, "./"), "/")
 	if first == "" {
 		return false
 	}
-	info, err := os.Stat(path[:strings.Index(path, first)] + first)
+	info, err := os.Stat(volume + path[:strings.Index(path, first)] + first)
 	return err == nil && info.IsDir()
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
@@ -44,15 +45,15 @@ func TestLoadNamesTheWrongSetting(t *testing.T) {
 		settings      credential.TLS
 		setting, want string
 	}{
-		{credential.TLS{CA: "missing"}, "tls_ca", "no such file"},
+		{credential.TLS{CA: "missing"}, "tls_ca", syscall.ENOENT.Error()},
 		{credential.TLS{CA: "empty"}, "tls_ca", "is empty"},
 		{credential.TLS{Cert: "a.pem", Key: "-----BEGIN PRIVATE KEY-----"}, "tls_key", "instead of its path"},
 		{credential.TLS{CA: "."}, "tls_ca", "not a regular file"},
 		{credential.TLS{CA: "a.key"}, "tls_ca", "contains no certificate"},
 		{credential.TLS{Cert: "a.pem"}, "tls_key", "is required"},
 		{credential.TLS{Key: "a.key"}, "tls_cert", "is required"},
-		{credential.TLS{Cert: "missing", Key: "a.key"}, "tls_cert", "no such file"},
-		{credential.TLS{Cert: "a.pem", Key: "missing"}, "tls_key", "no such file"},
+		{credential.TLS{Cert: "missing", Key: "a.key"}, "tls_cert", syscall.ENOENT.Error()},
+		{credential.TLS{Cert: "a.pem", Key: "missing"}, "tls_key", syscall.ENOENT.Error()},
 		{credential.TLS{Cert: "a.pem", Key: "b.key"}, "tls_cert", "does not match"},
 	} {
 		_, err := c.settings.Load()

@@ -5,7 +5,6 @@ package lifecycle_test
 import (
 	"cmp"
 	"context"
-	"net"
 	"path/filepath"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/localnet"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -224,9 +224,7 @@ func discardUntilEOF(s grpc.ServerStream) error {
 // serve starts the plugin's server, and points the transport name "hostile" at its socket.
 func (h *hostile) serve(t *testing.T) {
 	t.Helper()
-	dir := tempdir.Short(t)
-	path := filepath.Join(dir, "socket")
-	lis, err := net.Listen("unix", path)
+	lis, err := localnet.Listen(filepath.Join(tempdir.Short(t), "socket"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,7 +240,7 @@ func (h *hostile) serve(t *testing.T) {
 		g.Stop()
 		<-done
 	})
-	t.Setenv(handshake.EnvReattach, "hostile="+path)
+	t.Setenv(handshake.EnvReattach, "hostile="+lis.Addr().String())
 }
 
 // attach returns a host with an endpoint that uses h. The plugin's first crash fails the endpoint.

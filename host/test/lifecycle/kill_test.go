@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -30,7 +31,7 @@ const (
 // TestKillsUnderLoad repeatedly sends SIGKILL to the plugin while handlers return every kind of outcome.
 // No message may be lost if the source declares that it redelivers unacked messages.
 func TestKillsUnderLoad(t *testing.T) {
-	dir := rig.RuntimeFolder(t) // shared by all subtests
+	dir := tempdir.ForPlugins(t) // shared by all subtests
 	t.Cleanup(func() { (&rig.Processes{Dir: dir}).NothingLeft(t) })
 	for name, source := range map[string]core.Capabilities{
 		"queue":                       settings.Queue(),

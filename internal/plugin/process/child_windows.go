@@ -51,7 +51,7 @@ func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err erro
 		for _, f := range []*os.File{stdio.In, stdio.Out} {
 			h, err := inheritable(f)
 			if err != nil {
-				return nil, nil, err
+				return nil, nil, fmt.Errorf("pass on standard input and output: %w", err)
 			}
 			defer func() { _ = windows.CloseHandle(h) }()
 			sys.AdditionalInheritedHandles = append(sys.AdditionalInheritedHandles, syscall.Handle(h))
@@ -76,6 +76,10 @@ func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err erro
 // inheritable duplicates a file's handle for a child.
 func inheritable(f *os.File) (h windows.Handle, err error) {
 	self := windows.CurrentProcess()
+	// The handle of a closed file has the value that stands for this process.
+	if windows.Handle(f.Fd()) == self {
+		return 0, os.ErrClosed
+	}
 	err = windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &h, 0, true, windows.DUPLICATE_SAME_ACCESS)
 	return h, err
 }

@@ -37,7 +37,7 @@ type hostConfig struct {
 	End     time.Duration
 }
 
-// event is a report that a test host writes to descriptor 3.
+// event is a report that a test host writes to eventsPipe.
 type event struct {
 	Name       string
 	Generation uint64
@@ -48,8 +48,7 @@ type event struct {
 // hostMain is a minimal host with one endpoint. It supervises the test plugin, acks all
 // deliveries and stops on a signal.
 func hostMain() int {
-	syscall.CloseOnExec(3)
-	encoder := json.NewEncoder(os.NewFile(3, "events"))
+	encoder := json.NewEncoder(eventsPipe())
 	var lock sync.Mutex
 	emit := func(e event) {
 		lock.Lock()
@@ -260,15 +259,14 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 	}
 	h.cmd = exec.Command(executable)
 	h.cmd.Env = append(os.Environ(),
-		envHost+"="+string(config), control.EnvMode+"="+s.mode, control.EnvControl+"="+server.Path,
-		"XDG_RUNTIME_DIR="+h.root, "TMPDIR="+h.root,
+		envHost+"="+string(config), control.EnvMode+"="+s.mode, control.EnvControl+"="+server.Address,
+		"XDG_RUNTIME_DIR="+h.root, "TMPDIR="+h.root, "TMP="+h.root,
 	)
 	if s.quick {
 		h.cmd.Env = append(h.cmd.Env, envBin+"="+filepath.Dir(noRacePluginPath(t)))
 	}
-	h.cmd.ExtraFiles = []*os.File{w}
+	prepareHost(h.cmd, w)
 	h.cmd.Stderr = h.stderr
-	h.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	h.cmd.WaitDelay = 5 * time.Second
 	if s.attach != nil {
 		s.attach(h.cmd)
@@ -297,12 +295,11 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 }
 
 func (h *hostProc) cleanUp() {
-	_ = h.cmd.Process.Signal(syscall.SIGCONT)
 	_ = h.cmd.Process.Kill()
 	<-h.waited
 	if h.t.Failed() {
 		for _, pid := range h.server.PIDs() {
-			_ = syscall.Kill(pid, syscall.SIGCONT) // lets a stopped plugin exit
+			resume(pid) // lets a stopped plugin exit
 		}
 	}
 	h.server.Close()
@@ -327,15 +324,6 @@ func (h *hostProc) next(name string) event {
 			h.t.Fatalf("the host ended before it reported %q: %s", name, e.Text)
 		}
 	}
-}
-
-// exitsCleanly waits until the host has exited without an error and left no process or file behind.
-func (h *hostProc) exitsCleanly() {
-	h.t.Helper()
-	if e := h.next("end"); e.Text != "" {
-		h.t.Errorf("the host ended with %s", e.Text)
-	}
-	h.waitGone()
 }
 
 // waitAtStep waits until a plugin pauses at one of the steps in hostSetup.hold.

@@ -7,6 +7,11 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // This program's argv[0] names no transport, as under an emulator that replaces it.
@@ -24,5 +29,22 @@ func TestEnvironmentNamesALinkedTransportOnlyToTheChildItself(t *testing.T) {
 	BecomeLinked(name)
 	if value, inherited := os.LookupEnv(envLinked); inherited {
 		t.Errorf("the plugin's children would inherit %s=%s", envLinked, value)
+	}
+}
+
+// linkedTransport is what the test binary serves when a host starts it as a plugin.
+type linkedTransport struct {
+	pluginapi.Transport
+	name string
+}
+
+func (t linkedTransport) Describe() pluginapi.Spec {
+	return pluginapi.Spec{Name: t.name, Version: "1", Ceilings: []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}}}
+}
+
+func TestLinkedTransportRunsInAChildOfTheHostsOwnProgram(t *testing.T) {
+	p := start(t, Options{Name: "mine", Linked: true, Env: control.Env(), Logger: testLogger(t), StartTimeout: waittest.Timeout})
+	if got := p.Description().GetName(); got != "mine" || p.PID() == os.Getpid() {
+		t.Errorf("got the transport %q in process %d, want mine in a child", got, p.PID())
 	}
 }

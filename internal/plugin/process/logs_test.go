@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 func TestLogBridge(t *testing.T) {
@@ -146,7 +148,11 @@ func TestPipeReaderDrainsThePipeAfterItsDeadline(t *testing.T) {
 		eachLine(&pipeReader{f: r}, func([]byte) { n++ })
 		return n
 	}
-	r, w := pipe(t)
+	r, w, err := childproc.OutputPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
 	if n := lines(r); n != 0 {
 		t.Errorf("%d lines in an empty pipe", n)
 	}

@@ -10,9 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -20,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 const (
@@ -32,12 +30,12 @@ const (
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
-	switch os.Getenv(envHost) {
-	case "":
-	case "shell":
-		return shellMain()
-	default:
-		return hostMain()
+	if os.Getenv(envHost) != "" {
+		return helperMain()
+	}
+	if name, ok := RequestedTransport(); ok {
+		BecomeLinked(name)
+		pluginapi.Serve(linkedTransport{name: name})
 	}
 	programtest.HideInstalled()
 	bin, err := os.MkdirTemp("", "lsp-bin-")
@@ -69,7 +67,7 @@ func buildPlugin(dir string) error {
 }
 
 // pluginPath is the path of the plugin under test.
-func pluginPath() string { return filepath.Join(os.Getenv(envBin), handshake.FilePrefix+"test") }
+func pluginPath() string { return filepath.Join(os.Getenv(envBin), handshake.FileName("test")) }
 
 // noRacePluginPath returns a build of the test plugin without the race detector. It starts
 // four times faster, so use it in tests that start many processes.
@@ -113,30 +111,6 @@ func end(ctx context.Context, t *testing.T, p *Process) {
 	if err := waittest.Receive(t, ended); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// alive reports whether a process is running. A zombie is not.
-func alive(pid int) bool {
-	s := state(pid)
-	return s != "" && s != "Z" && s != "X"
-}
-
-// state returns a process's state: S, R, T (stopped), Z (zombie), or "" if it does not
-// exist.
-func state(pid int) string {
-	if runtime.GOOS != "linux" {
-		out, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output()
-		if err != nil || len(out) == 0 {
-			return ""
-		}
-		return string(out[:1])
-	}
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return ""
-	}
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	return rest[:1]
 }
 
 // runDirsIn returns the run directories in dir.

@@ -6,8 +6,10 @@ package process
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -94,7 +96,7 @@ func TestUnusableTempDirectoriesAreSkipped(t *testing.T) {
 // A run directory is removed only if it is private, owned by the user, unlocked and old. Its contents,
 // such as a PID file, are ignored.
 func TestOnlyStaleRunDirsAreRemoved(t *testing.T) {
-	root := privateRoot(t)
+	root := tempdir.ForPlugins(t)
 	t.Setenv("TMPDIR", root)
 	old := time.Now().Add(-2 * staleAfter)
 	dir := func(name string, mode os.FileMode, when time.Time) string {
@@ -146,7 +148,7 @@ func TestOnlyStaleRunDirsAreRemoved(t *testing.T) {
 
 // checkSocket accepts only sockets inside the run directory, after it resolves symlinks.
 func TestSocketsOutsideTheRunDirAreRefused(t *testing.T) {
-	root := privateRoot(t)
+	root := tempdir.ForPlugins(t)
 	d, err := makeRunDir(root)
 	if err != nil {
 		t.Fatal(err)
@@ -186,4 +188,33 @@ func listenUntilEnd(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = lis.Close() })
+}
+
+// A stale run directory is removed without killing the process that a PID file in it names.
+func TestPIDFileInAStaleRunDirIsIgnored(t *testing.T) {
+	root := tempdir.ForPlugins(t)
+	sleep := exec.Command("sleep", "600")
+	if err := sleep.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		_ = sleep.Process.Kill()
+		_ = sleep.Wait()
+	}()
+	stale := filepath.Join(root, handshake.RunDirPrefix+"42")
+	if err := os.Mkdir(stale, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	filetest.Write(t, filepath.Join(stale, "pid"), fmt.Appendf(nil, "%d\n", sleep.Process.Pid))
+	old := time.Now().Add(-time.Hour)
+	if err := os.Chtimes(stale, old, old); err != nil {
+		t.Fatal(err)
+	}
+	start(t, optionsForMode(t, ""))
+	if !alive(sleep.Process.Pid) {
+		t.Error("the sleep was killed")
+	}
+	if left := runDirsIn(t, root); len(left) > 0 {
+		t.Errorf("stale directories remain: %v", left)
+	}
 }

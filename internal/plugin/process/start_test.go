@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,16 +26,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// privateRoot makes Start create its run directories in a temporary directory, which it returns.
-func privateRoot(t *testing.T) string {
-	t.Helper()
-	root := tempdir.Short(t)
-	t.Setenv("XDG_RUNTIME_DIR", root)
-	return root
-}
-
 func TestStartServesAndEnds(t *testing.T) {
-	root := privateRoot(t)
+	root := tempdir.ForPlugins(t)
 	o := optionsForMode(t, "")
 	o.EndTimeout = time.Hour
 	p := start(t, o)
@@ -73,15 +66,15 @@ func TestStartFails(t *testing.T) {
 		{"another protocol version", "version", StageHandshake, "version 99 of the plugin protocol", "", false},
 		{"another go-plugin", "core", StageHandshake, "version 7 of go-plugin", "", false},
 		{"another protocol", "netrpc", StageHandshake, `"netrpc"`, "", false},
-		{"another network", "tcp", StageHandshake, "listens on tcp", "", false},
-		{"socket outside the private directory", "outside", StageHandshake, "is outside", "", false},
+		{"another network", "tcp", StageHandshake, reasonTCP, "", false},
+		{"an address that others can reach", "outside", StageHandshake, reasonOutside, "", false},
 		{"unresponsive after the handshake", "mute", StageConnect, "before it accepted the connection", "", true},
 		{"another transport", "other-name", StageDescribe, `transport "other"`, "", false},
 		{"panic in Describe", "panics", StageDescribe, "", "", false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			root := privateRoot(t)
+			root := tempdir.ForPlugins(t)
 			// Simulate the start timeout as soon as the plugin hangs, instead of waiting for it.
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
@@ -135,7 +128,7 @@ func watchPlugins(t *testing.T, onHang func()) (exited func()) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	t.Setenv(control.EnvControl, s.Path)
+	t.Setenv(control.EnvControl, s.Address)
 	return func() {
 		t.Helper()
 		if pids := s.PIDs(); len(pids) == 0 || slices.ContainsFunc(pids, alive) {
@@ -204,7 +197,7 @@ func configure(t *testing.T, p *Process) {
 // Plugins need not use the SDK. "bare" serves only the transport service. "chatty" uses go-plugin directly,
 // so the host must read its stdout.
 func TestPluginsWithoutTheSDKWork(t *testing.T) {
-	for _, name := range []string{"bare", "chatty"} {
+	for _, name := range modesWithoutTheSDK() {
 		t.Run(name, func(t *testing.T) {
 			p := start(t, optionsForMode(t, name))
 			done := make(chan struct{})
@@ -219,26 +212,32 @@ func TestPluginsWithoutTheSDKWork(t *testing.T) {
 }
 
 // The host notices a plugin's exit even if a grandchild keeps its pipes open. The grandchild is killed too,
-// unless it has started a new session ("runaway").
+// unless it has started a new session ("runaway") or, on Windows, was started before pluginapi.Serve.
 func TestGrandchildHoldsThePipes(t *testing.T) {
-	for _, name := range []string{"grandchild", "runaway"} {
+	for _, name := range []string{"parent", "grandchild", "runaway"} {
 		for _, how := range []string{"stop", "kill -9"} {
 			t.Run(name+" "+how, func(t *testing.T) {
 				file := filepath.Join(tempdir.Short(t), "pid")
 				t.Setenv(control.EnvArg, file)
 				p := start(t, optionsForMode(t, name))
+				if name == "parent" {
+					configure(t, p)
+				}
 				child := programtest.AwaitPID(t, file)
-				t.Cleanup(func() { _ = syscall.Kill(child, syscall.SIGKILL) })
+				t.Cleanup(func() {
+					_ = programtest.Kill(child)
+					waittest.Until(t, "the grandchild is gone", func() bool { return !alive(child) })
+				})
 
 				// The grandchild would hold the pipes for ten minutes.
 				if how == "kill -9" {
-					if err := syscall.Kill(p.PID(), syscall.SIGKILL); err != nil {
+					if err := programtest.Kill(p.PID()); err != nil {
 						t.Fatal(err)
 					}
 					waittest.Receive(t, p.Done())
 				}
 				end(t.Context(), t, p)
-				if name == "grandchild" {
+				if name == "parent" || name == "grandchild" && runtime.GOOS != "windows" {
 					waittest.Until(t, "the grandchild is gone", func() bool { return !alive(child) })
 				}
 			})
@@ -249,7 +248,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 func TestCancelEndsStartup(t *testing.T) {
 	for _, name := range []string{"silent", "mute"} {
 		t.Run(name, func(t *testing.T) {
-			root := privateRoot(t)
+			root := tempdir.ForPlugins(t)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			exited := watchPlugins(t, cancel)
@@ -269,7 +268,7 @@ func TestCancelEndsStartup(t *testing.T) {
 }
 
 func TestRefusedConfigurationLeavesNothing(t *testing.T) {
-	root := privateRoot(t)
+	root := tempdir.ForPlugins(t)
 	p := start(t, optionsForMode(t, "refuses"))
 	r, err := p.Link().Configure(t.Context(), &transportpb.ConfigureRequest{Settings: []byte("{}")})
 	if err != nil {
@@ -358,15 +357,6 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// suspend sends SIGSTOP to a process and waits until it has stopped.
-func suspend(t *testing.T, pid int) {
-	t.Helper()
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	waittest.Until(t, "the process is stopped", func() bool { return state(pid) == "T" })
-}
-
 // A plugin inherits only allow-listed variables, those in Options.Env, and the handshake variables.
 // Secrets and proxy settings are not passed on.
 func TestEnvironment(t *testing.T) {
@@ -388,6 +378,7 @@ func TestEnvironment(t *testing.T) {
 	got := map[string]string{}
 	for line := range strings.SplitSeq(text, "\n") {
 		name, value, _ := strings.Cut(line, "=")
+		name = envKey(name)
 		if _, twice := got[name]; twice {
 			t.Errorf("%s is there twice", name)
 		}
@@ -403,7 +394,7 @@ func TestEnvironment(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"SECRET", "all_proxy", "NOT_SET", envBin, handshake.EnvStdio} {
-		if value, ok := got[name]; ok {
+		if value, ok := got[envKey(name)]; ok {
 			t.Errorf("%s=%s is passed on", name, value)
 		}
 	}

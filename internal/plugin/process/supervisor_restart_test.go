@@ -5,20 +5,14 @@ package process
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -105,73 +99,6 @@ func TestHostIsKilledUnderLoad(t *testing.T) {
 	h.next("flow")
 	h.signal(syscall.SIGKILL)
 	h.waitGone()
-}
-
-// A plugin suspended with SIGSTOP still exits when its host dies.
-func TestHostOfAStoppedPluginIsKilled(t *testing.T) {
-	t.Parallel()
-	h := startHost(t, hostSetup{})
-	up := h.next("up")
-	suspend(t, up.PID)
-	h.signal(syscall.SIGKILL)
-	h.waitGone()
-}
-
-// Two hosts on one machine do not disturb each other.
-func TestTwoHosts(t *testing.T) {
-	t.Parallel()
-	a, b := startHost(t, hostSetup{}), startHost(t, hostSetup{})
-	upA, upB := a.next("up"), b.next("up")
-	a.next("flow")
-	b.next("flow")
-	if err := syscall.Kill(upB.PID, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	if e := b.next("up"); e.Generation != 2 {
-		t.Errorf("got %+v", e)
-	}
-	b.signal(syscall.SIGKILL)
-	b.waitGone()
-	if !alive(upA.PID) {
-		t.Error("the other host's plugin is gone")
-	}
-	a.signal(syscall.SIGTERM)
-	if e := a.next("end"); e.Text != "" {
-		t.Errorf("the other host ended with %s", e.Text)
-	}
-	a.waitGone()
-	if strings.Contains(strings.Join(a.seen, " "), "down") {
-		t.Errorf("the other host: %v", a.seen)
-	}
-}
-
-// A stale run directory is removed without killing the process that a PID file in it names.
-func TestPIDFileInAStaleRunDirIsIgnored(t *testing.T) {
-	root := privateRoot(t)
-	sleep := exec.Command("sleep", "600")
-	if err := sleep.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		_ = sleep.Process.Kill()
-		_ = sleep.Wait()
-	}()
-	stale := filepath.Join(root, handshake.RunDirPrefix+"42")
-	if err := os.Mkdir(stale, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	filetest.Write(t, filepath.Join(stale, "pid"), fmt.Appendf(nil, "%d\n", sleep.Process.Pid))
-	old := time.Now().Add(-time.Hour)
-	if err := os.Chtimes(stale, old, old); err != nil {
-		t.Fatal(err)
-	}
-	start(t, optionsForMode(t, ""))
-	if !alive(sleep.Process.Pid) {
-		t.Error("the sleep was killed")
-	}
-	if left := runDirsIn(t, root); len(left) > 0 {
-		t.Errorf("stale directories remain: %v", left)
-	}
 }
 
 // A 100 KiB log record reaches the host's log intact, with the plugin's name, endpoint, generation and PID.

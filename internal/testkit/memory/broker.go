@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/testkit/localnet"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
@@ -115,16 +116,16 @@ func (b *Broker) Limit(n int) { b.totalLimit = uint64(n) }
 // it before a plugin connects.
 func (b *Broker) LimitRedeliveries(n int) { b.redeliveryLimit = uint64(n) }
 
-// Listen serves plugins on a Unix socket at path.
-func (b *Broker) Listen(path string) error {
-	l, err := net.Listen("unix", path)
+// Listen serves plugins on a Unix socket at path, or on a loopback port on Windows. It returns the address to dial.
+func (b *Broker) Listen(path string) (address string, err error) {
+	l, err := localnet.Listen(path)
 	if err != nil {
-		return fmt.Errorf("listen for plugins: %w", err)
+		return "", fmt.Errorf("listen for plugins: %w", err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
-		return errors.Join(errClosed, l.Close())
+		return "", errors.Join(errClosed, l.Close())
 	}
 	b.listeners = append(b.listeners, l)
 	b.wg.Go(func() {
@@ -136,7 +137,7 @@ func (b *Broker) Listen(path string) error {
 			b.serve(conn)
 		}
 	})
-	return nil
+	return l.Addr().String(), nil
 }
 
 // Dial connects an in-process transport. It ignores the address.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -110,7 +112,7 @@ func TestPausesBeforeTheHandshake(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(at.PID, syscall.SIGKILL); err != nil {
+	if err := programtest.Kill(at.PID); err != nil {
 		t.Fatal(err)
 	}
 	if s := <-done; s.err == nil {
@@ -120,6 +122,10 @@ func TestPausesBeforeTheHandshake(t *testing.T) {
 
 // A test can make the plugin panic or kill it. The host then sees its exit status and stderr.
 func TestEndsOnCommand(t *testing.T) {
+	killedCode, killedBy := -1, syscall.SIGKILL
+	if runtime.GOOS == "windows" {
+		killedCode, killedBy = 1, 0
+	}
 	for _, tt := range []struct {
 		name   string
 		end    func(ctx context.Context, c *memory.Client) error
@@ -128,7 +134,7 @@ func TestEndsOnCommand(t *testing.T) {
 		stderr string
 	}{
 		{"panic", func(ctx context.Context, c *memory.Client) error { return c.Panic(ctx, memory.PanicGoroutine) }, 2, 0, "panic on command"},
-		{"kill", func(_ context.Context, c *memory.Client) error { return c.Kill() }, -1, syscall.SIGKILL, ""},
+		{"kill", func(_ context.Context, c *memory.Client) error { return c.Kill() }, killedCode, killedBy, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := memtest.Start(t)

@@ -29,8 +29,8 @@ type Fixture struct {
 func Start(tb testing.TB) *Fixture {
 	tb.Helper()
 	b := Broker(tb)
-	address := filepath.Join(tempdir.Short(tb), "broker")
-	if err := b.Listen(address); err != nil {
+	address, err := b.Listen(filepath.Join(tempdir.Short(tb), "broker"))
+	if err != nil {
 		tb.Fatal(err)
 	}
 	return &Fixture{Broker: b, Path: Plugin(tb), Address: address, Settings: settings.Settings{Address: address}}

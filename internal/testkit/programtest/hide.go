@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -65,10 +66,21 @@ func withoutLongshore(dir, cache string) (string, error) {
 		return "", err
 	}
 	for _, e := range slices.DeleteFunc(entries, isLongshore) {
-		err := os.Symlink(filepath.Join(dir, e.Name()), filepath.Join(links, e.Name()))
+		err := link(filepath.Join(dir, e.Name()), filepath.Join(links, e.Name()))
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return "", err
 		}
 	}
 	return links, nil
+}
+
+// link creates a symbolic link. On Windows that needs a privilege, so it links or copies programs instead.
+func link(target, path string) error {
+	if runtime.GOOS != "windows" {
+		return os.Symlink(target, path)
+	}
+	if _, err := os.Stat(path); err == nil || !strings.EqualFold(filepath.Ext(target), handshake.ExeSuffix()) {
+		return nil
+	}
+	return linkOrCopy(target, path)
 }

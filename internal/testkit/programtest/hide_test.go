@@ -17,7 +17,7 @@ func TestInstalledPluginsAreHiddenAndTheirNeighboursAreNot(t *testing.T) {
 	for _, name := range []string{
 		"bin/longshore-transport-a", "bin/neighbour", "plugins/longshore-transport-b", ".local/share/longshore/plugins/longshore-transport-c",
 	} {
-		path := filepath.Join(home, name)
+		path := filepath.Join(home, name+handshake.ExeSuffix())
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -26,6 +26,7 @@ func TestInstalledPluginsAreHiddenAndTheirNeighboursAreNot(t *testing.T) {
 		}
 	}
 	t.Setenv("HOME", home)
+	t.Setenv("LOCALAPPDATA", filepath.Join(home, ".local", "share"))
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv("XDG_DATA_HOME", "")
 	t.Setenv("PATH", filepath.Join(home, "bin"))

@@ -21,3 +21,13 @@ func AwaitPID(tb testing.TB, file string) (pid int) {
 	})
 	return pid
 }
+
+// Kill kills a process. On Windows, its exit status is then 1.
+func Kill(pid int) error {
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = p.Release() }()
+	return p.Kill()
+}

@@ -8,6 +8,7 @@ package tempdir
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 )
 
@@ -15,7 +16,22 @@ import (
 // removed when the test ends.
 func Short(tb testing.TB) string {
 	tb.Helper()
+	if runtime.GOOS == "windows" {
+		return In(tb, os.Getenv("GOTMPDIR"))
+	}
 	return In(tb, "/tmp")
+}
+
+// ForPlugins returns a new directory, in which hosts create their plugins' run directories until the test ends.
+func ForPlugins(tb testing.TB) string {
+	tb.Helper()
+	dir := Short(tb)
+	tb.Setenv("XDG_RUNTIME_DIR", dir)
+	if runtime.GOOS == "windows" {
+		tb.Setenv("GOTMPDIR", filepath.Dir(dir)) // keeps the test's other directories out of dir
+		tb.Setenv("TMP", dir)
+	}
+	return dir
 }
 
 // In returns a new directory in parent. It is removed when the test ends.

@@ -77,17 +77,9 @@ func (b *Processes) Must(t *testing.T, err error) {
 
 func NewProcesses(t *testing.T) *Processes {
 	t.Helper()
-	b := OpenProcesses(t, RuntimeFolder(t))
+	b := OpenProcesses(t, tempdir.ForPlugins(t))
 	t.Setenv(memory.EnvAddress, b.Address)
 	return b
-}
-
-// RuntimeFolder creates a temporary directory for plugin sockets, and sets XDG_RUNTIME_DIR to it.
-func RuntimeFolder(t *testing.T) string {
-	t.Helper()
-	dir := tempdir.Short(t)
-	t.Setenv("XDG_RUNTIME_DIR", dir)
-	return dir
 }
 
 // OpenProcesses is NewProcesses for parallel tests. Its plugins learn the broker's address only in

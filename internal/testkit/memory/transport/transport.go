@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/localnet"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -72,16 +73,11 @@ type Transport struct {
 
 // New returns the transport.
 func New(opts ...Option) *Transport {
-	t := &Transport{dial: dialUnix, match: memory.Matches, onInspect: func(pluginapi.Usage) {}, onPublish: func(string) {}}
+	t := &Transport{dial: localnet.Dial, match: memory.Matches, onInspect: func(pluginapi.Usage) {}, onPublish: func(string) {}}
 	for _, o := range opts {
 		o(t)
 	}
 	return t
-}
-
-func dialUnix(ctx context.Context, address string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "unix", address)
 }
 
 // DialEarly connects to the broker named by memory.EnvAddress, so that a test can pause

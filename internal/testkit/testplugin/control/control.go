@@ -15,12 +15,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/longshore-go/longshore/internal/testkit/localnet"
 )
 
 // Environment variables that configure the test plugin.
 const (
 	EnvMode    = "LONGSHORE_TEST_MODE"    // selects the misbehavior
-	EnvControl = "LONGSHORE_TEST_CONTROL" // socket of the Server
+	EnvControl = "LONGSHORE_TEST_CONTROL" // address of the Server
 	EnvArg     = "LONGSHORE_TEST_ARG"     // the mode's argument
 )
 
@@ -30,11 +32,11 @@ func Env() []string { return []string{EnvMode, EnvControl, EnvArg, "GORACE"} }
 // At reports a step to the server and blocks until the test resumes the plugin. Without
 // a server it returns at once.
 func At(step string) {
-	path := os.Getenv(EnvControl)
-	if path == "" {
+	address := os.Getenv(EnvControl)
+	if address == "" {
 		return
 	}
-	conn, err := net.Dial("unix", path)
+	conn, err := localnet.Dial(context.Background(), address)
 	if err != nil {
 		return // the test is over
 	}
@@ -57,24 +59,24 @@ func (v *Breakpoint) Resume() { _ = v.conn.Close() }
 
 // Server runs in the test's process, and receives the steps that plugins report.
 type Server struct {
-	Path   string
-	lis    net.Listener
-	paused chan *Breakpoint
-	tasks  sync.WaitGroup
+	Address string
+	lis     net.Listener
+	paused  chan *Breakpoint
+	tasks   sync.WaitGroup
 
 	mu   sync.Mutex
 	hold func(step string) bool
 	pids map[int]bool
 }
 
-// Listen starts a server on a Unix socket. Plugins pause only at the steps for which
+// Listen starts a server as [localnet.Listen] does. Plugins pause only at the steps for which
 // the callback returns true.
 func Listen(path string, hold func(step string) bool) (*Server, error) {
-	lis, err := (&net.ListenConfig{}).Listen(context.Background(), "unix", path)
+	lis, err := localnet.Listen(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Path: path, lis: lis, paused: make(chan *Breakpoint, 64), hold: hold, pids: map[int]bool{}}
+	s := &Server{Address: lis.Addr().String(), lis: lis, paused: make(chan *Breakpoint, 64), hold: hold, pids: map[int]bool{}}
 	s.tasks.Go(s.accept)
 	return s, nil
 }

@@ -7,7 +7,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -46,7 +45,7 @@ func main() {
 		writeStdout("1|1|tcp|127.0.0.1:0|grpc\n")
 		hang()
 	case "closes-stdout":
-		_ = syscall.Close(1)
+		_ = syscall.Close(syscall.Stdout)
 		hang()
 	case "outside", "mute", "bare", "raw", "gone":
 		serveRaw(mode)
@@ -66,9 +65,8 @@ func writeStdout(text string) { _, _ = os.Stdout.WriteString(text) }
 // startGrandchild starts a process that inherits stdout and stderr and outlives the
 // plugin. If newSession is set, the process gets its own Unix session.
 func startGrandchild(newSession bool) {
-	c := exec.Command("sleep", "600")
+	c := sleeper(newSession)
 	c.Stdout, c.Stderr = os.Stdout, os.Stderr
-	c.SysProcAttr = &syscall.SysProcAttr{Setsid: newSession}
 	if err := c.Start(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -80,7 +78,7 @@ func startGrandchild(newSession bool) {
 func printNoise() {
 	writeStdout("printed by fmt\n")
 	fmt.Fprintln(os.Stderr, "printed to stderr")
-	_, _ = syscall.Write(1, []byte("written to descriptor 1\n"))
+	_, _ = syscall.Write(syscall.Stdout, []byte("written to descriptor 1\n"))
 	writeStdout(strings.Repeat("y", 200<<10) + "\n")
 }
 

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -32,18 +31,13 @@ func serveRaw(mode string) {
 		_ = os.RemoveAll(os.Getenv(handshake.EnvRunDir))
 		os.Exit(0)
 	}()
-	dir := os.Getenv("PLUGIN_UNIX_SOCKET_DIR")
-	if mode == "outside" {
-		dir = os.Getenv(control.EnvArg)
-	}
-	path := filepath.Join(dir, "raw.sock")
-	lis, err := net.Listen("unix", path)
+	lis, line, err := listenRaw(mode == "outside")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	control.At("handshake")
-	writeStdout(fmt.Sprintf("1|1|unix|%s|grpc\n", path))
+	writeStdout(line)
 	switch mode {
 	case "gone":
 		os.Exit(4)

@@ -63,6 +63,8 @@ func (t *transport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) 
 		select {}
 	case "environment":
 		_ = os.WriteFile(os.Getenv(control.EnvArg), []byte(strings.Join(os.Environ(), "\n")), 0o600)
+	case "parent":
+		startGrandchild(false)
 	case "exits":
 		exitSoon(3)
 	}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package process
 
 import (
@@ -189,5 +191,52 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 			h.signal(syscall.SIGTERM)
 		}
 		h.exitsCleanly()
+	}
+}
+
+// exitsCleanly waits until the host has exited without an error and left no process or file behind.
+func (h *hostProc) exitsCleanly() {
+	h.t.Helper()
+	if e := h.next("end"); e.Text != "" {
+		h.t.Errorf("the host ended with %s", e.Text)
+	}
+	h.waitGone()
+}
+
+// A plugin suspended with SIGSTOP still exits when its host dies.
+func TestHostOfAStoppedPluginIsKilled(t *testing.T) {
+	t.Parallel()
+	h := startHost(t, hostSetup{})
+	up := h.next("up")
+	suspend(t, up.PID)
+	h.signal(syscall.SIGKILL)
+	h.waitGone()
+}
+
+// Two hosts on one machine do not disturb each other.
+func TestTwoHosts(t *testing.T) {
+	t.Parallel()
+	a, b := startHost(t, hostSetup{}), startHost(t, hostSetup{})
+	upA, upB := a.next("up"), b.next("up")
+	a.next("flow")
+	b.next("flow")
+	if err := syscall.Kill(upB.PID, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	if e := b.next("up"); e.Generation != 2 {
+		t.Errorf("got %+v", e)
+	}
+	b.signal(syscall.SIGKILL)
+	b.waitGone()
+	if !alive(upA.PID) {
+		t.Error("the other host's plugin is gone")
+	}
+	a.signal(syscall.SIGTERM)
+	if e := a.next("end"); e.Text != "" {
+		t.Errorf("the other host ended with %s", e.Text)
+	}
+	a.waitGone()
+	if strings.Contains(strings.Join(a.seen, " "), "down") {
+		t.Errorf("the other host: %v", a.seen)
 	}
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package process
 
 import (
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -39,7 +42,7 @@ func measure(t *testing.T) usage {
 
 func TestRestartsLeakNoGoroutinesDescriptorsOrMemory(t *testing.T) {
 	const early, late = 10, 60
-	root := privateRoot(t)
+	root := tempdir.ForPlugins(t)
 	o := optionsForMode(t, "")
 	o.Logger, o.Path = nil, noRacePluginPath(t)
 	var ups atomic.Int64
