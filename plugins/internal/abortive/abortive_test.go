@@ -27,7 +27,11 @@ func TestCloseResetsTheConnection(t *testing.T) {
 	}
 	defer server.Close()
 	client.Close()
-	if _, err := io.ReadAll(server); !syserr.Is(err, syscall.ECONNRESET) {
+	_, err = io.ReadAll(server)
+	if err == nil { // Wine can report a reset as EOF. After an orderly close, the first write would succeed.
+		_, err = server.Write([]byte("x"))
+	}
+	if !syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE) {
 		t.Errorf("got %v, want a reset", err)
 	}
 }

@@ -3,6 +3,7 @@
 package sockpoll
 
 import (
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
@@ -21,7 +22,7 @@ func poll(fd uintptr, _ int16) (int16, error) {
 		fd              uintptr
 		events, revents int16
 	}{fd: fd, events: pollIn}
-	if n, _, err := wsaPoll.Call(uintptr(unsafe.Pointer(&request)), 1, 0); int32(n) < 0 {
+	if n, _, err := syscall.SyscallN(wsaPoll.Addr(), uintptr(unsafe.Pointer(&request)), 1, 0); int32(n) < 0 {
 		return 0, err
 	}
 	return request.revents, nil

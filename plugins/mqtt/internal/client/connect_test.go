@@ -302,7 +302,7 @@ func TestStartGivesUp(t *testing.T) {
 	})
 	t.Run("nobody listens", func(t *testing.T) {
 		s := newSubject(t, Config{Addresses: []Address{{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}}})
-		expectFault(t, s.startUntilFailure(t), core.FaultUnavailable, "connection refused")
+		expectFault(t, s.startUntilFailure(t), core.FaultUnavailable, "refused")
 	})
 	address := Address{Host: "broker", Port: 1883}
 	t.Run("reports the cause before the deadline", func(t *testing.T) {
@@ -478,7 +478,7 @@ func TestWhiteSpaceAroundARefusedPasswordIsNamed(t *testing.T) {
 func TestPasswordFileIsReadAtEachConnect(t *testing.T) {
 	srv := serve(t)
 	config := Config{Addresses: []Address{srv.address()}, PasswordFile: filepath.Join(t.TempDir(), "password")}
-	expectFault(t, newSubject(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "no such file")
+	expectFault(t, newSubject(t, config).Start(t.Context()), core.FaultInvalid, "password_file", noSuchFile())
 
 	os.WriteFile(config.PasswordFile, make([]byte, packet.MaxString+1), 0o600)
 	expectFault(t, newSubject(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "65535")

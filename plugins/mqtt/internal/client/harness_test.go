@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -300,3 +301,6 @@ var puback = packet.Ack{Type: packets.PUBACK, ID: 1}
 func outgoing(payload []byte) *packets.Publish {
 	return &packets.Publish{Topic: "n", Payload: payload, Properties: &packets.Properties{}}
 }
+
+// noSuchFile returns the system's text for a missing file.
+func noSuchFile() string { return syscall.ENOENT.Error() }

@@ -156,7 +156,7 @@ func TestUnusableTLSFileFailsStartupAtOnce(t *testing.T) {
 	a := srv.address()
 	a.TLS = true
 	s := newSubject(t, Config{Addresses: []Address{a, a}, TLS: credential.TLS{CA: filepath.Join(t.TempDir(), "missing")}})
-	expectFault(t, s.Start(t.Context()), core.FaultInvalid, "tls_ca", "no such file")
+	expectFault(t, s.Start(t.Context()), core.FaultInvalid, "tls_ca", noSuchFile())
 	srv.expectNoConnection()
 	if log := s.log.String(); log != "" {
 		t.Errorf("logged %s", log)
@@ -188,7 +188,7 @@ func TestReconnectSurvivesCertificateRotation(t *testing.T) {
 	renewed.Write(files.Cert, "")
 	s.awaitRetry(t, "private key does not match")
 	os.Remove(files.Key)
-	s.awaitRetry(t, "no such file")
+	s.awaitRetry(t, noSuchFile())
 	renewed.Write(files.Cert, files.Key)
 	waittest.Receive(t, s.ups)
 }

@@ -46,7 +46,11 @@ func TestResetEndsTheLibrarysConnections(t *testing.T) {
 	if err := s.reset(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadAll(theirs); !syserr.Is(err, syscall.ECONNRESET) {
+	_, err = io.ReadAll(theirs)
+	if err == nil { // Wine can report a reset as EOF. After an orderly close, the first write would succeed.
+		_, err = theirs.Write([]byte("x"))
+	}
+	if !syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE) {
 		t.Errorf("got %v, want a reset", err)
 	}
 }

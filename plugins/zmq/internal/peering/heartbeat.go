@@ -52,7 +52,12 @@ func (p *Peer) HandlePing(body []byte) error {
 // pushHeartbeat queues a PING or PONG, and reports false if too many are queued. A peer that has closed its
 // socket answers with a reset, so it is sent nothing if that would discard its unread messages.
 func (p *Peer) pushHeartbeat(frame []byte) bool {
-	return resetDiscardsInput && p.HungUp() || p.Out.PushCommand(frame)
+	if resetDiscardsInput {
+		if hungUp, _ := poll(p.Conn.NetConn(), sockpoll.HungUp); hungUp {
+			return true
+		}
+	}
+	return p.Out.PushCommand(frame)
 }
 
 // HandlePong records the answer to one of our PINGs. The PONG echoes the PING's context
