@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -44,7 +45,8 @@ func spawn(p *program, env []string, stdio *Stdio) (*child, *pipes, error) {
 	}
 	fd := -1
 	if p.file != nil {
-		if fd, err = dupFD(p.file); err != nil {
+		// Before exec, ForkExec overwrites the descriptor after the highest one in files.
+		if fd, err = dupFD(p.file, slices.Max(childEnds)+2); err != nil {
 			hostEnds.close()
 			return nil, nil, err
 		}
@@ -101,7 +103,7 @@ func (l fds) close() {
 func makePipes(stdio *Stdio) (files []uintptr, hostEnds *pipes, childEnds fds, err error) {
 	hostEnds = &pipes{}
 	pass := func(f *os.File) error {
-		fd, err := dupFD(f)
+		fd, err := dupFD(f, minSpareFD)
 		if err == nil {
 			files = append(files, uintptr(fd))
 			childEnds = append(childEnds, fd)
@@ -141,9 +143,9 @@ func makePipes(stdio *Stdio) (files []uintptr, hostEnds *pipes, childEnds fds, e
 	return files, hostEnds, childEnds, nil
 }
 
-// dupFD duplicates a descriptor. It avoids File.Fd, which would switch every user of
-// the open file to blocking mode.
-func dupFD(f *os.File) (int, error) {
+// dupFD duplicates a descriptor to the number lowest or above. It avoids File.Fd, which would switch
+// every user of the open file to blocking mode.
+func dupFD(f *os.File, lowest int) (int, error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return -1, err
@@ -151,7 +153,7 @@ func dupFD(f *os.File) (int, error) {
 	fd := -1
 	var dupErr error
 	err = conn.Control(func(raw uintptr) {
-		fd, dupErr = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, minSpareFD)
+		fd, dupErr = unix.FcntlInt(raw, unix.F_DUPFD_CLOEXEC, lowest)
 	})
 	return fd, errors.Join(err, dupErr)
 }
