@@ -71,7 +71,7 @@ func testKills(t *testing.T, relay, journal string) {
 	}
 
 	log = run("FAIL=1")
-	waittest.Until(t, "the service has started", func() bool { return strings.Contains(log(), "host is serving") })
+	waittest.Until(t, "the service has started", func() bool { return strings.Contains(log(), "host is ready") })
 	sendUntilStored("first")
 
 	t.Log("kill a plugin")

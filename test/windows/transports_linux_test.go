@@ -40,7 +40,11 @@ func TestRoundTrip(t *testing.T) {
 			return []string{"url=" + daemon.Start(t, rabbitmqbroker.Config{}.Setup).URL, create}
 		},
 		"sqs": func(t *testing.T) []string {
-			return []string{"endpoint=" + daemon.Start(t, moto.Setup).URL, "region=" + moto.Region, "access_key_id=testing", "secret_access_key=testing", create}
+			url := daemon.Start(t, moto.Setup).URL
+			if _, err := moto.CreateQueue(t.Context(), url, "orders", nil); err != nil {
+				t.Fatal(err)
+			}
+			return []string{"endpoint=" + url, "region=" + moto.Region, "access_key_id=testing", "secret_access_key=testing"}
 		},
 	} {
 		t.Run(transport, func(t *testing.T) {

@@ -24,7 +24,8 @@ func register(h *host.Host) {
 	archive := host.To[[]byte](h, file.To("readings"))
 	store := func(ctx context.Context, m *host.Message[[]byte]) error {
 		if os.Getenv("FAIL") == "" {
-			return archive.Publish(ctx, m.Value)
+			_, err := archive.Publish(ctx, m.Value)
+			return err
 		}
 		if m.Attempt() > 1 {
 			slog.Info("retrying " + string(m.Value))
