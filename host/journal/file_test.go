@@ -13,12 +13,13 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // version1 returns a copy of testdata/v1.db, a journal in the first format. Never regenerate that file.
 func version1(t *testing.T) string {
 	path := tempPath(t)
-	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v1.db")), ownerOnly))
+	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v1.db")), 0o600))
 	return path
 }
 
@@ -41,25 +42,33 @@ func TestVersion1StillOpens(t *testing.T) {
 }
 
 func TestFilesHaveTheExactNameAndAreOwnerOnly(t *testing.T) {
-	for _, name := range []string{"a b?mode=ro&c#d%41%é.db", ":memory:", "file:x", "touched"} {
-		t.Chdir(t.TempDir())
+	for _, name := range append(oddNames(), "touched") {
+		t.Chdir(filetest.PublicDir(t))
 		if name == "touched" {
 			check(t, os.WriteFile(name, nil, 0o644))
 		}
 		add(openAt(t, name), entry("a", 0))
 		equal(t, must(adminAt(t, name).Stats(t.Context()))[0].Waiting, 1)
-		modes := make(map[string]fs.FileMode)
-		for _, f := range must(os.ReadDir(".")) {
-			modes[f.Name()] = must(f.Info()).Mode()
+		private := make(map[string]bool)
+		for _, file := range filetest.Names(t, ".") {
+			private[file] = filetest.IsPrivate(t, file)
 		}
-		equal(t, modes, map[string]fs.FileMode{name: 0o600, name + "-wal": 0o600, name + "-shm": 0o600, name + ".lock": 0o600})
+		equal(t, private, map[string]bool{name: true, name + "-wal": true, name + "-shm": true, name + ".lock": true})
 	}
+}
+
+func TestAdminRecreatesPrivateSideFiles(t *testing.T) {
+	path := filepath.Join(filetest.PublicDir(t), "retries.db")
+	check(t, openAt(t, path).Close())
+	equal(t, filetest.Names(t, filepath.Dir(path)), []string{"retries.db", "retries.db.lock"})
+	must(adminAt(t, path).Stats(t.Context()))
+	equal(t, filetest.IsPrivate(t, path+"-wal") && filetest.IsPrivate(t, path+"-shm"), true)
 }
 
 func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
 	good := must(os.ReadFile("testdata/v1.db"))
 	content := func(b []byte) func(string) error {
-		return func(path string) error { return os.WriteFile(path, b, ownerOnly) }
+		return func(path string) error { return os.WriteFile(path, b, 0o600) }
 	}
 	run := func(statement string) func(string) error {
 		return func(path string) error {
@@ -80,28 +89,30 @@ func TestBadFilesAreRefusedAndUnchanged(t *testing.T) {
 		{"foreign without an id", run("PRAGMA application_id = 0; PRAGMA user_version = 0"), "another application's"},
 		{"newer", run("PRAGMA user_version = 99"), "upgrade longshore"},
 		{"read-only", func(p string) error { return os.Chmod(p, 0o400) }, "read-only for this user: make it writable"},
-		{"read-only directory", func(p string) error { return os.Chmod(filepath.Dir(p), 0o500) }, "read-only"},
 		{"directory", func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o700)) }, "not a regular file"},
 		{"log alone", func(p string) error { return os.Rename(p, p+"-wal") }, "its log remains: restore the file"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			path := version1(t)
-			dir := filepath.Dir(path)
-			defer os.Chmod(dir, 0o700)
-			check(t, c.spoil(path))
-			snapshot := func() (files []any) {
-				for _, f := range must(os.ReadDir(dir)) {
-					b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // b is nil if the entry is a directory
-					files = append(files, f.Name(), must(f.Info()).Mode(), sha256.Sum256(b))
-				}
-				return files
-			}
-			before := snapshot()
-			_, err := Open(path)
-			errorContains(t, err, path, c.want)
-			equal(t, snapshot(), before)
-		})
+		t.Run(c.name, func(t *testing.T) { checkRefusedAndUnchanged(t, c.spoil, c.want) })
 	}
+}
+
+func checkRefusedAndUnchanged(t *testing.T, spoil func(path string) error, want string) {
+	t.Helper()
+	path := version1(t)
+	dir := filepath.Dir(path)
+	defer os.Chmod(dir, 0o700)
+	check(t, spoil(path))
+	snapshot := func() (files []any) {
+		for _, f := range must(os.ReadDir(dir)) {
+			b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // b is nil if the entry is a directory
+			files = append(files, f.Name(), must(f.Info()).Mode(), sha256.Sum256(b))
+		}
+		return files
+	}
+	before := snapshot()
+	_, err := Open(path)
+	errorContains(t, err, path, want)
+	equal(t, snapshot(), before)
 }
 
 func TestMissingPathsAreNotCreated(t *testing.T) {
@@ -142,15 +153,4 @@ func TestDatabaseAddressOpensOnlyAsAnExistingFile(t *testing.T) {
 	defer j.Close()
 	_, err := Open(settings)
 	wantError(err, "in use")
-}
-
-func TestSecondHostIsRefusedEvenThroughALink(t *testing.T) {
-	j, link := openAt(t, tempPath(t)), tempPath(t)
-	add(j, entry("a", 0))
-	claim(j, 0, 1)
-	check(t, os.Symlink(j.db.path, link))
-	_, err := Open(link)
-	equal(t, err, ErrInUse)
-	errorContains(t, err, link)
-	equal(t, claim(j, 0, 1), nil) // the first host's claim is still valid
 }

@@ -92,7 +92,7 @@ func TestReleasedFilesMigrateIntactAndAcceptWaitingEntries(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) {
 			path := tempPath(t)
-			check(t, os.WriteFile(path, must(os.ReadFile(file)), ownerOnly))
+			check(t, os.WriteFile(path, must(os.ReadFile(file)), 0o600))
 			j := openAt(t, path)
 			equal(t, must(j.db.column("PRAGMA integrity_check")), []string{"ok"})
 			addWaiting(j, "", 1)

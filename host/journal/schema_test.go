@@ -16,7 +16,7 @@ import (
 // 2 to 5 in two groups, one running replay and one cancelled replay.
 func version2(t *testing.T) string {
 	path := tempPath(t)
-	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v2.db")), ownerOnly))
+	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v2.db")), 0o600))
 	return path
 }
 

@@ -5,7 +5,6 @@
 package pgjournal
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -32,7 +32,7 @@ func crashBackend(t *testing.T, pool *pgxpool.Pool, j *Journal) {
 	defer conn.Close(ctx)
 	witness := must(pool.Acquire(ctx)).Hijack()
 	defer witness.Close(ctx)
-	succeed(t, syscall.Kill(int(conn.PgConn().PID()), syscall.SIGKILL))
+	succeed(t, programtest.Kill(int(conn.PgConn().PID())))
 	waittest.Until(t, "the server has ended its other processes", func() bool { return witness.Ping(ctx) != nil })
 	waittest.Until(t, "the server has recovered", func() bool { return pool.Ping(ctx) == nil })
 	j.db.pool.Reset()

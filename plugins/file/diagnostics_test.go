@@ -3,6 +3,7 @@
 package file_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,8 +24,8 @@ func TestNewFileAndNewGroupAreLogged(t *testing.T) {
 	b.end()
 	for text, want := range map[string]int{
 		`msg="created stream file" path=` + path: 1,
-		`msg="starting new group" group=billing subscription=orders begins_at=beginning position=` + path + `.groups/billing`:   1,
-		`msg="starting new group" group=biling subscription=orders begins_at="sequence 2" position=` + path + `.groups/biling/`: 1,
+		`msg="starting new group" group=billing subscription=orders begins_at=beginning position=` + path + filepath.FromSlash(`.groups/billing`):   1,
+		`msg="starting new group" group=biling subscription=orders begins_at="sequence 2" position=` + path + filepath.FromSlash(`.groups/biling/`): 1,
 	} {
 		if got := strings.Count(b.log.String(), text); got != want {
 			t.Errorf("%q was logged %d times, want %d:\n%s", text, got, want, b.log)

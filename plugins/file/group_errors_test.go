@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -28,7 +29,7 @@ func (b *harness) expectGroupRefused(code core.FaultCode, texts ...string) {
 	if !ok || s != nil || f.Code != code || f.Transient || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != "group" {
 		b.t.Fatalf("subscribed: %+v", err)
 	}
-	message := f.Message + " / " + f.Diagnostics[0].Fix
+	message := filepath.ToSlash(f.Message + " / " + f.Diagnostics[0].Fix)
 	for _, text := range append(texts, "orders", "billing", "/") {
 		if !strings.Contains(message, text) {
 			b.t.Errorf("%q does not contain %q", message, text)
@@ -99,7 +100,7 @@ func TestGroupRefusesAPositionThatDoesNotMatchTheFile(t *testing.T) {
 			b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 			b.expectGroupRefused(tt.code, tt.texts...)
 			// The suggested fix, removing the position file, works.
-			if err := os.Remove(position); err != nil {
+			if err := osfile.Remove(position); err != nil {
 				t.Fatal(err)
 			}
 			b.take(b.subscribe("orders", billing), 1)
@@ -229,7 +230,7 @@ func TestGroupOverRotations(t *testing.T) {
 	if err != nil || len(old) < 8 {
 		t.Fatalf("rotated files %q, %v", old, err)
 	}
-	if err := os.Remove(old[0]); err != nil {
+	if err := osfile.Remove(old[0]); err != nil {
 		t.Fatal(err)
 	}
 	s = b.subscribe("orders", billing)
@@ -256,7 +257,7 @@ func TestGroupOverRotations(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range old {
-		if err := os.Remove(p); err != nil {
+		if err := osfile.Remove(p); err != nil {
 			t.Fatal(err)
 		}
 	}

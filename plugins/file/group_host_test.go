@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -85,7 +85,7 @@ func TestGroupRedeliversUnackedRecordsAfterAPluginCrash(t *testing.T) {
 	waittest.Receive(t, hold) // handlers run in order, so records 1 to 9 have been handled
 	waittest.Until(t, "the first nine acks are saved", func() bool { return savedPosition(t, path).Unsettled() <= records-9 })
 	first := positionHolder(t, path)
-	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
+	if err := programtest.Kill(first); err != nil {
 		t.Fatal(err)
 	}
 	waittest.Until(t, "a new process holds the position", func() bool { return positionHolder(t, path) != first })

@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -109,7 +109,7 @@ func kill(t *testing.T, s *service, endpoint string) {
 	_, rest, _ := strings.Cut(s.Log.Lines("endpoint is up", "endpoint="+endpoint)[0], "pid=")
 	pid, err := strconv.Atoi(strings.Fields(rest)[0])
 	if err == nil {
-		err = syscall.Kill(pid, syscall.SIGKILL)
+		err = programtest.Kill(pid)
 	}
 	if err != nil {
 		t.Error(err)

@@ -117,6 +117,7 @@ func (b *harness) subscribe(name string, o settings.Subscription) pluginapi.Subs
 	if err != nil {
 		b.t.Fatal(err)
 	}
+	b.t.Cleanup(func() { _ = s.Close(context.Background()) }) // an open position file can keep its directory from being removed
 	return s
 }
 

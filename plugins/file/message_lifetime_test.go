@@ -9,8 +9,6 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"math/rand/v2"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -165,18 +163,4 @@ func TestInProcessMessagesAreNeverOverwritten(t *testing.T) {
 	path := newPath(t)
 	writePatterned(t, path, 300, "ka", "kb")
 	readPatterned(t, host.Plugin{Name: "file", InProcess: file.New()}, path, true, 300)
-}
-
-// The poison build tag makes the plugin process overwrite memory as soon as it is released.
-// Even slow handlers must still receive intact messages.
-func TestPluginProcessDoesNotReleaseMemoryEarly(t *testing.T) {
-	plugin := filepath.Join(t.TempDir(), "longshore-transport-file")
-	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "poison", "-ldflags=-s -w", "-o", plugin, "./longshore-transport-file")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0") // otherwise every dependency is compiled again
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the plugin: %v\n%s", err, out)
-	}
-	path := newPath(t)
-	writePatterned(t, path, 300, "ka", "kb")
-	readPatterned(t, host.Plugin{Name: "file", Path: plugin}, path, false, 300)
 }

@@ -141,12 +141,11 @@ func makePrivate(path string) error {
 	if err != nil {
 		return err
 	}
-	entries, _, err := list.DACL()
-	if err != nil {
-		return err
+	f, err := openAny(path, windows.READ_CONTROL|windows.WRITE_DAC)
+	if err == nil {
+		const parts = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+		err = errors.Join(windows.SetKernelObjectSecurity(windows.Handle(f.Fd()), parts, list), f.Close())
 	}
-	const parts = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-	err = windows.SetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, parts, nil, nil, entries, nil)
 	if err != nil && !syserr.Is(err, syscall.ENOTSUP) {
 		return &fs.PathError{Op: "set the access list of", Path: path, Err: err}
 	}

@@ -4,7 +4,6 @@ package position
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -24,13 +23,13 @@ func forcePathCheck(tr *Tracker) {
 // and reports that once.
 func TestRemovedPositionFileIsRecreated(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, path string){
-		"the file": func(t *testing.T, path string) { remove(t, path) },
+		"the file": func(t *testing.T, path string) { filetest.RemoveLocked(t, path) },
 		"the folder of all groups": func(t *testing.T, path string) {
-			remove(t, filepath.Dir(filepath.Dir(path)))
+			filetest.RemoveLocked(t, filepath.Dir(filepath.Dir(path)))
 		},
 		"replaced by an older one": func(t *testing.T, path string) {
 			b := filetest.Read(t, path)
-			remove(t, path)
+			filetest.RemoveLocked(t, path)
 			filetest.Write(t, path, b)
 		},
 	} {
@@ -83,7 +82,7 @@ func TestPositionIsTakenOver(t *testing.T) {
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
-	remove(t, folder)
+	filetest.RemoveLocked(t, folder)
 	other := openAtStart(t, folder)
 	forcePathCheck(tr)
 	var locked *LockedError
@@ -111,11 +110,4 @@ func openAtStart(t *testing.T, folder string) *Tracker {
 		t.Fatal(err)
 	}
 	return tr
-}
-
-func remove(t *testing.T, path string) {
-	t.Helper()
-	if err := os.RemoveAll(path); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
@@ -146,7 +147,7 @@ func TestCounterLeavesOutWhatTheCursorWillSkip(t *testing.T) {
 		}
 		checkUnread(t, k, 30)
 		for number := range uint64(2) {
-			if err := os.Remove(segment.RotatedPath(path, number+1)); err != nil {
+			if err := osfile.Remove(segment.RotatedPath(path, number+1)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -88,7 +89,7 @@ func TestCursorReportsDeletedRotatedFiles(t *testing.T) {
 		s.appendRecords(t, path, 10)
 	}
 	for number := range uint64(3) {
-		if err := os.Remove(segment.RotatedPath(path, number+1)); err != nil {
+		if err := osfile.Remove(segment.RotatedPath(path, number+1)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -223,7 +224,7 @@ func TestFileRemoved(t *testing.T) {
 			s.write(t, path)
 			live := cursor(t, open(t, path, way.o), "orders", Start{}, false)
 			readN(t, live, 10)
-			if err := os.Remove(path); err != nil {
+			if err := osfile.Remove(path); err != nil {
 				t.Fatal(err)
 			}
 			g := readUntil(t, live, func(g *got) bool { return len(g.problems) > 0 })

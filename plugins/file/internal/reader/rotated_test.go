@@ -3,11 +3,11 @@
 package reader
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -78,7 +78,7 @@ func TestAllRotatedFilesRemoved(t *testing.T) {
 	slow := cursor(t, r, "orders", Start{}, false)
 	cursor(t, r, "orders", Start{Kind: End}, false)
 	for number := range uint64(2) {
-		if err := os.Remove(segment.RotatedPath(path, number+1)); err != nil {
+		if err := osfile.Remove(segment.RotatedPath(path, number+1)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
@@ -94,19 +93,19 @@ func TestOpenRefusesOtherFiles(t *testing.T) {
 	}
 }
 
+func checkNotStream(t *testing.T, path string) {
+	t.Helper()
+	_, err := Open(Segment{Path: path})
+	var kind *NotStreamError
+	if !errors.As(err, &kind) || kind.Path != path {
+		t.Errorf("%s: got %v", path, err)
+	}
+}
+
 func TestOpenRefusesNonRegularFiles(t *testing.T) {
 	dir := folder(t)
-	fifo := filepath.Join(dir, "fifo.ss")
-	if err := unix.Mkfifo(fifo, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{dir, fifo, os.DevNull} {
-		_, err := Open(Segment{Path: path})
-		var kind *NotStreamError
-		if !errors.As(err, &kind) || kind.Path != path {
-			t.Errorf("%s: got %v", path, err)
-		}
-	}
+	checkNotStream(t, dir)
+	checkNotStream(t, os.DevNull)
 	if _, err := Open(Segment{Path: filepath.Join(dir, "missing.ss")}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing: got %v", err)
 	}

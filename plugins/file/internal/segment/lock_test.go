@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
@@ -50,11 +48,8 @@ func unlock(t *testing.T, l *Lock) {
 
 func TestASecondWriterIsRefusedByName(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
-	link := filepath.Join(folder(t), "link.ss")
 	touch(t, path)
-	if err := os.Symlink(path, link); err != nil {
-		t.Fatal(err)
-	}
+	link := otherName(t, path)
 	l := lock(t, path, "endpoint audit")
 	for _, p := range []string{path, link} {
 		_, err := AcquireLock(p, "endpoint other")
@@ -120,9 +115,7 @@ func TestLockOfAKilledProcessCanBeAcquired(t *testing.T) {
 func TestUnlockLeavesSomebodyElsesFile(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	first := lock(t, path, "first")
-	if err := os.Remove(path + LockSuffix); err != nil {
-		t.Fatal(err)
-	}
+	filetest.RemoveLocked(t, path+LockSuffix)
 	second := lock(t, path, "second")
 	unlock(t, first)
 	_, err := AcquireLock(path, "third")
@@ -158,35 +151,30 @@ func TestHeldLockWithUnparsableContentHasNoOwner(t *testing.T) {
 	}
 }
 
+func checkLockNameTaken(t *testing.T, path string) {
+	t.Helper()
+	_, err := AcquireLock(path, "")
+	var way *NameTakenError
+	if !errors.As(err, &way) || way.Path != path+LockSuffix {
+		t.Errorf("got %v", err)
+	}
+}
+
 // An unrelated file at the lock's path is refused and left unchanged.
 func TestUnrelatedFileAtTheLockPathIsRefused(t *testing.T) {
-	refused := func(path string) {
-		t.Helper()
-		_, err := AcquireLock(path, "")
-		var way *NameTakenError
-		if !errors.As(err, &way) || way.Path != path+LockSuffix {
-			t.Errorf("got %v", err)
-		}
-	}
 	for _, text := range []string{"\n", "text", "-", "12 files\n", "Ss\x01", strings.Repeat("7", 5000)} {
 		path := filepath.Join(folder(t), "orders.ss")
 		filetest.Write(t, path+LockSuffix, text)
-		refused(path)
+		checkLockNameTaken(t, path)
 		if b, err := os.ReadFile(path + LockSuffix); err != nil || string(b) != text {
 			t.Errorf("%.20q has become %.20q, %v", text, b, err)
 		}
 	}
-	for _, make := range []func(path string) error{
-		func(path string) error { return os.Mkdir(path, 0o700) },
-		func(path string) error { return os.Symlink("elsewhere", path) },
-		func(path string) error { return unix.Mkfifo(path, 0o600) },
-	} {
-		path := filepath.Join(folder(t), "orders.ss")
-		if err := make(path + LockSuffix); err != nil {
-			t.Fatal(err)
-		}
-		refused(path)
+	path := filepath.Join(folder(t), "orders.ss")
+	if err := os.Mkdir(path+LockSuffix, 0o700); err != nil {
+		t.Fatal(err)
 	}
+	checkLockNameTaken(t, path)
 }
 
 // Unlock deletes the lock file while other goroutines are opening it. There must never be two holders.

@@ -86,36 +86,3 @@ func TestListWithoutExtensionOrActiveFile(t *testing.T) {
 		t.Errorf("no folder: got %v", err)
 	}
 }
-
-func TestSymlinksResolveToOnePath(t *testing.T) {
-	dir := folder(t)
-	path := filepath.Join(dir, "real", "orders.ss")
-	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for link, to := range map[string]string{"folder": "real", "file.ss": path, "dangling.ss": filepath.Join(dir, "real", "none.ss")} {
-		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := Resolve(filepath.Join(dir, "folder", "orders.ss")); err != nil || got != path {
-		t.Errorf("before the file exists: got %s, %v", got, err)
-	}
-	touch(t, path, RotatedPath(path, 1))
-	for _, name := range []string{"folder/orders.ss", "file.ss", "real/../real/orders.ss"} {
-		if got, err := Resolve(filepath.Join(dir, name)); err != nil || got != path {
-			t.Errorf("%s: got %s, %v, want %s", name, got, err, path)
-		}
-		got, err := List(filepath.Join(dir, name))
-		if err != nil || len(got) != 2 || got[0].Path != RotatedPath(path, 1) || got[1].Path != path {
-			t.Errorf("%s: list is %v, %v", name, got, err)
-		}
-	}
-	if _, err := Resolve(filepath.Join(dir, "dangling.ss")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("link to nothing: got %v", err)
-	}
-	t.Chdir(dir)
-	if got, err := Resolve("real/orders.ss"); err != nil || got != path {
-		t.Errorf("relative: got %s, %v", got, err)
-	}
-}

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -30,11 +28,8 @@ func checkNameTaken(t *testing.T, err error, path string) {
 // A pipe, directory or device at one of the writer's auxiliary paths causes an error. The writer neither
 // blocks on it nor replaces it.
 func TestNonRegularFileAtAnAuxiliaryPathIsRefused(t *testing.T) {
-	kinds := map[string]func(path string) error{
-		"pipe":   func(path string) error { return unix.Mkfifo(path, 0o600) },
-		"folder": func(path string) error { return os.Mkdir(path, 0o700) },
-		"device": func(path string) error { return os.Symlink(os.DevNull, path) },
-	}
+	kinds := specialFiles()
+	kinds["folder"] = func(path string) error { return os.Mkdir(path, 0o700) }
 	for name, create := range kinds {
 		for _, suffix := range []string{nextFileSuffix, keyIndexSuffix, keyIndexSuffix + nextFileSuffix} {
 			t.Run(name+suffix, func(t *testing.T) {

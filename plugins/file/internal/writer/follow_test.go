@@ -3,14 +3,22 @@
 package writer
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
+	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
 // follow reads a path from its beginning with a live cursor, and sends every record to the returned channel.
@@ -91,5 +99,61 @@ func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 				t.Errorf("got %v, want %v", last, want)
 			}
 		})
+	}
+}
+
+// Each file is renamed, and later removed, while a reader in another process has it open.
+func TestRotationWhileAnotherProcessReads(t *testing.T) {
+	const readerPath, records = "WRITER_TEST_FOLLOW", 5
+	if path := os.Getenv(readerPath); path != "" {
+		first, err := segment.Open(segment.Segment{Path: path})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer first.Close()
+		received := follow(t, path)
+		fmt.Fprintln(os.Stdout, 0)
+		for range records {
+			fmt.Fprintln(os.Stdout, waittest.Receive(t, received).Sequence)
+		}
+		return
+	}
+	path := filepath.Join(folder(t), "orders.ss")
+	w := open(t, path, Options{RotateBytes: 500, Keep: 1})
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env, child.Stderr = append(os.Environ(), readerPath+"="+path), os.Stderr
+	out, err := child.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(out)
+	for sequence := range records + 1 {
+		if sequence > 0 {
+			put(t, w, plain("a", strings.Repeat("x", 300))...)
+		}
+		if !lines.Scan() || lines.Text() != strconv.Itoa(sequence) {
+			t.Fatalf("the reader printed %q, want %d", lines.Text(), sequence)
+		}
+	}
+	if err := child.Wait(); err != nil {
+		t.Error(err)
+	}
+	if list, err := segment.List(path); err != nil || len(list) != 2 || list[1].Number != records {
+		t.Errorf("got %v, %v; want files %d and %d", list, err, records-1, records)
+	}
+}
+
+func TestRotationKeepsAFilePrivate(t *testing.T) {
+	path := filepath.Join(filetest.PublicDir(t), "orders.ss")
+	w := open(t, path, Options{RotateBytes: 500})
+	if err := osfile.MakePrivate(path); err != nil {
+		t.Fatal(err)
+	}
+	put(t, w, plain("a", strings.Repeat("x", 300), strings.Repeat("y", 300))...)
+	if len(messages(parse(t, path))) != 1 || !filetest.IsPrivate(t, path) {
+		t.Error("the file was not replaced by a private one")
 	}
 }

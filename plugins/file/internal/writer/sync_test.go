@@ -9,11 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
@@ -91,10 +90,10 @@ func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 	w.Append(plain("a", "1"), take)
 	<-h.began
 	w.Append(plain("a", "2"), take) // waits for a second sync, which never runs
-	h.releaseAll(w, unix.EIO)
+	h.releaseAll(w, syscall.EIO)
 	var failed *SyncError
 	for range 2 {
-		if err := <-outcomes; !errors.As(err, &failed) || !failed.Unknown || !errors.Is(err, unix.EIO) || failed.Path != path {
+		if err := <-outcomes; !errors.As(err, &failed) || !failed.Unknown || !errors.Is(err, syscall.EIO) || failed.Path != path {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -145,7 +144,7 @@ func TestFailedIntervalSyncStopsTheWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncInterval})
 		w.syncer.mu.Lock()
-		w.syncer.syncFile = func(*os.File) error { return unix.EIO }
+		w.syncer.syncFile = func(*os.File) error { return syscall.EIO }
 		w.syncer.mu.Unlock()
 		put(t, w, plain("a", "1")...)
 		time.Sleep(DefaultSyncEvery)

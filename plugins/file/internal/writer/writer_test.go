@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
@@ -271,7 +272,7 @@ func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
 			return errors.Join(err, f.Close())
 		},
 		"cut":     func(t *testing.T, path string) error { return os.Truncate(path, 0) },
-		"removed": func(t *testing.T, path string) error { return os.Remove(path) },
+		"removed": func(t *testing.T, path string) error { return osfile.Remove(path) },
 		"replaced": func(t *testing.T, path string) error {
 			return errors.Join(os.Rename(path, path+".old"), os.WriteFile(path, filetest.Read(t, path+".old"), 0o600))
 		},

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package writer
 
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -64,21 +65,6 @@ func limitFileSize(t *testing.T, limit uint64) limitedDir {
 	widen := func() { _ = unix.Setrlimit(unix.RLIMIT_FSIZE, &before) }
 	t.Cleanup(widen)
 	return limitedDir{dir: folder(t), cause: unix.EFBIG, makeRoom: widen}
-}
-
-func TestFailedWritesNameTheFileOnce(t *testing.T) {
-	cause := &fs.PathError{Op: "write", Path: "/data/orders.ss", Err: unix.ENOSPC}
-	for _, tt := range []struct {
-		err  error
-		want string
-	}{
-		{&WriteError{Path: cause.Path, Offset: 7, Err: cause}, "write /data/orders.ss at offset 7: no space left on device; the partial write was rolled back"},
-		{&SyncError{Path: cause.Path, Err: cause}, "sync /data/orders.ss: no space left on device: records written since the last sync may be lost; check the disk and restart"},
-	} {
-		if got := tt.err.Error(); got != tt.want || !errors.Is(tt.err, unix.ENOSPC) {
-			t.Errorf("got %q, want %q", got, tt.want)
-		}
-	}
 }
 
 // A write that runs out of space leaves no trace in the file, the sequence numbers or the beacons.
@@ -207,26 +193,5 @@ func fillDisk(t *testing.T, dir string) {
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestOtherWriteErrorsAreNotTransient(t *testing.T) {
-	path := filepath.Join(folder(t), "orders.ss")
-	w := open(t, path, Options{})
-	put(t, w, plain("a", "1")...)
-	writable := w.file.File
-	readable, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer readable.Close()
-	w.file.File = readable
-	var failed *WriteError
-	if err := expectRefused(t, w, plain("a", "2")...); !errors.As(err, &failed) || failed.Transient || !errors.Is(err, unix.EBADF) {
-		t.Errorf("got %v", err)
-	}
-	w.file.File = writable
-	if got := put(t, w, plain("a", "2")...); got[0] != 2 {
-		t.Errorf("got %v", got)
 	}
 }
