@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -88,7 +89,7 @@ func TestUsageErrors(t *testing.T) {
 		{"page start", []string{"retries", "list", "x.yaml", "--after=x"}, `invalid ID "x"`},
 		{"no SQLite file", []string{"journal", "import", "x.yaml"}, "expected JOURNAL and SQLITE_FILE"},
 		{"no service", []string{"journal", "import", "postgres://127.0.0.1:port/db", "x.db"}, "--service is missing"},
-		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: no such file or directory"},
+		{"missing file", []string{"run", "no-such-file.yaml"}, "read service file: open no-such-file.yaml: " + syscall.ENOENT.Error()},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			status, out, errs := call(t, tt.args...)

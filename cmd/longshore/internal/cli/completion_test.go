@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // complete returns the shell completions for the last of args.
@@ -72,7 +73,7 @@ func TestListFlagIsCompletedAfterAComma(t *testing.T) {
 func TestTransportFlagOffersTheInstalledPlugins(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("LONGSHORE_PLUGIN_DIR", dir)
-	if err := os.WriteFile(filepath.Join(dir, "longshore-transport-carrier"), nil, 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, handshake.FileName("carrier")), nil, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := complete(t, "pub", "--transport", ""); !slices.Contains(got, "carrier") {

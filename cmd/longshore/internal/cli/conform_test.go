@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -41,12 +43,12 @@ func TestConformUsage(t *testing.T) {
 		"no wait":                  {[]string{path, "--wait", "0s"}, "--wait: 0s is too short; use a longer duration"},
 		"duration":                 {[]string{path, "--max-hold", "5"}, "use a duration such as 5s or 1m30s"},
 		"unknown report format":    {[]string{path, "--card", "card.txt"}, "write report card.txt: unknown format; end it with .json or .md"},
-		"missing report directory": {[]string{path, "--card", dir + "/none/card.md"}, dir + "/none" + " does not exist"},
-		"injector":                 {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: executable file not found in $PATH; install it or use its full path"},
+		"missing report directory": {[]string{path, "--card", dir + "/none/card.md"}, filepath.Join(dir, "none") + " does not exist"},
+		"injector":                 {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: " + exec.ErrNotFound.Error() + "; install it or use its full path"},
 		"quote":                    {[]string{path, "--collect", "cat 'x"}, "--collect: unterminated quote or backslash"},
 		"settings":                 {[]string{path, "--settings", bad}, bad + ":2:1: a: is already defined"},
 		"options":                  {[]string{path, "--options", bad}, bad + ":2:1: a: is already defined"},
-		"no settings file":         {[]string{path, "--settings", dir + "/none.yaml"}, "read settings file: open " + dir + "/none.yaml: no such file or directory"},
+		"no settings file":         {[]string{path, "--settings", dir + "/none.yaml"}, "read settings file: open " + dir + "/none.yaml: " + syscall.ENOENT.Error()},
 		"empty disconnecter":       {[]string{path, "--disconnect", " "}, "--disconnect: the command is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 func TestInitNamesTheJournalAfterTheFile(t *testing.T) {
@@ -27,6 +28,9 @@ func TestInitNamesTheJournalAfterTheFile(t *testing.T) {
 		"${env:HOME}":   "%24%7Benv%3AHOME%7D.db",
 		"jdbc:a?\n":     "jdbc%3Aa%3F%0A.db",
 	} {
+		if osfile.CheckName(file) != nil { // Windows reserves some of these characters
+			continue
+		}
 		t.Run(file, func(t *testing.T) {
 			if status, _, errs := call(t, "init", file); status != ExitOK {
 				t.Fatalf("got status %d: %s", status, errs)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/scaffold"
@@ -27,7 +28,7 @@ func TestNextSteps(t *testing.T) {
 	} {
 		all.WriteString("-- " + tt.name + " --\n" + nextSteps(tt.module.WithDefaults(), 15))
 	}
-	golden.Compare(t, "testdata/new-transport.golden", []byte(all.String()))
+	golden.Compare(t, "testdata/new-transport.golden", []byte(strings.ReplaceAll(all.String(), searchExample, "grep -rn REPLACE .")))
 }
 
 func TestNewTransport(t *testing.T) {
@@ -44,7 +45,7 @@ func TestNewTransport(t *testing.T) {
 		t.Errorf("got %q, want it to contain %q", out, want)
 	}
 	mod, err := os.ReadFile("a/b/go.mod")
-	if err != nil || !strings.Contains(string(mod), "=> "+root) {
+	if err != nil || !strings.Contains(string(mod), "=> "+filepath.ToSlash(root)) {
 		t.Errorf("got %q, %v", mod, err)
 	}
 	// A second run fails because the directory is no longer empty.
@@ -69,7 +70,7 @@ func TestNewTransportUsage(t *testing.T) {
 		{"module", []string{"x", "--module", "github.com/me/x"}, ExitUsage, "use github.com/me/x/longshore-transport-x; see longshore new transport --help"},
 		{"replace", []string{"x", "--replace", "nowhere"}, ExitUsage, `--replace cannot be "nowhere"`},
 		{"a file", []string{"x", "--dir", "file"}, ExitUsage, `--dir cannot be "file": it is a file`},
-		{"below a file", []string{"x", "--dir", "file/x"}, ExitInternal, "not a directory"},
+		{"below a file", []string{"x", "--dir", "file/x"}, ExitInternal, syscall.ENOTDIR.Error()},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			status, out, errs := call(t, append([]string{"new", "transport"}, tt.args...)...)

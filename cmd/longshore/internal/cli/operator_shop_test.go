@@ -40,7 +40,7 @@ const shopFile = `journal: %s
 endpoints:
   in: {transport: queue, path: %q, settings: {address: %q, lease: 1h}}
 subscriptions:
-  - {from: in, name: orders, exec: cat, retry: local, max_attempts: 5, dead_letter: {store: true}, on_undecodable: drop, lossy: true}
+  - {from: in, name: orders, exec: sort, retry: local, max_attempts: 5, dead_letter: {store: true}, on_undecodable: drop, lossy: true}
 `
 
 // A test message's payload is payloadPrefix followed by the message's name.

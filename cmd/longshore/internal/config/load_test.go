@@ -32,7 +32,7 @@ func environment(name string) (string, bool) {
 func TestCommonMistakesNameTheirFix(t *testing.T) {
 	for text, want := range map[string]string{
 		"SQLite format 3\x00":             "pass the service file instead",
-		"journal: {path: ~/retries.db}":   "HOME is not set",
+		"journal: {path: ~/retries.db}":   homeVariable + " is not set",
 		"```yaml\nendpoints: {}\n```":     "remove the Markdown code fence",
 		"- from:\u00a0in\n  name: orders": "no-break space (U+00A0)",
 	} {

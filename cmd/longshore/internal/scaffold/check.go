@@ -31,7 +31,7 @@ var (
 	validName        = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 	validPathElement = regexp.MustCompile(`^[A-Za-z0-9_~-][A-Za-z0-9._~-]*$`)
 	majorVersion     = regexp.MustCompile(`^v[2-9]$|^v[1-9][0-9]+$`)
-	unquotedPath     = regexp.MustCompile(`^[A-Za-z0-9._~/+-]+$`) // a path that needs no quotes in go.mod
+	unquotedPath     = regexp.MustCompile(`^([A-Za-z]:)?[A-Za-z0-9._~/+-]+$`) // a path that needs no quotes in go.mod
 	invalidNameChars = regexp.MustCompile(`[^a-z0-9_-]+`)
 )
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build unix
+
 package service
 
 import (
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -63,13 +64,4 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 func withNativeRetries(c core.Capabilities) core.Capabilities {
 	c.Counts, c.Requeue, c.Extend = core.CountNative, core.RequeueDelayed, true
 	return c
-}
-
-func texts(ms []hosttest.Message) []string {
-	var ts []string
-	for _, m := range ms {
-		ts = append(ts, m.Text())
-	}
-	slices.Sort(ts)
-	return ts
 }

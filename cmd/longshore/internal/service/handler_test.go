@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -67,16 +68,6 @@ func (s handlerService) wantPublished(t *testing.T, name string, want ...string)
 	t.Helper()
 	if got := texts(s.broker.Published(name)); !slices.Equal(got, want) {
 		t.Errorf("%s: got %q, want %q", name, got, want)
-	}
-}
-
-func (s handlerService) wantNothingSettled(t *testing.T) {
-	t.Helper()
-	s.wantPublished(t, "dead")
-	for _, v := range s.broker.Verdicts("in") {
-		if v.Kind != core.VerdictRelease { // a release returns the message without using up an attempt
-			t.Errorf("got verdict %v, want the message unsettled", v)
-		}
 	}
 }
 
@@ -150,43 +141,11 @@ func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
 	}
 }
 
-func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
-	const prefix = "there is no dead-letter destination, so these failures discard a message: "
-	const both = "; add dead_letter and max_attempts, or give these failures the outcome drop"
-	for fields, want := range map[string]string{
-		"http: {url: 'http://localhost'}":                                      prefix + "HTTP 4xx" + both,
-		"http: {url: 'http://localhost'}, max_attempts: 3":                     prefix + "HTTP 4xx, a failed last attempt; add dead_letter",
-		"http: {url: 'http://localhost', on_status: {4xx: drop}}":              "",
-		"http: {url: 'http://localhost'}, dead_letter: {to: e, name: dead}":    "",
-		"exec: {command: [cat], on_exit: {1: give_up}}":                        prefix + "exit status 1, exit status 65, exit status 70" + both,
-		"exec: {command: [cat], on_exit: {65: drop, 70: drop}}":                "",
-		"exec: {command: [cat], persistent: true}, max_elapsed: 1h, floor: 1s": prefix + "reply dead_letter, a failed last attempt; add dead_letter",
-	} {
-		b := hosttest.NewBroker()
-		b.Source("in", hosttest.Group())
-		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, lossy: true, backoff: {delays: [1s]}, "+fields+"}]")
-		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
-		tables, err := h.Explain(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, fd := range RewordTables(tables)[0].Findings {
-			if fd.Option == "dead_letter" {
-				got += fd.Message + "; " + fd.Fix
-			}
-		}
-		if got != want {
-			t.Errorf("%s:\ngot  %q\nwant %q", fields, got, want)
-		}
-	}
-}
-
 func TestUnusableHTTPCredentialsAreNamedAtStartup(t *testing.T) {
 	t.Chdir(t.TempDir())
 	filetest.Write(t, "token", "Bearer secret")
 	for fields, want := range map[string]string{
-		"token_file: missing": "http.token_file: no such file",
+		"token_file: missing": "http.token_file: " + syscall.ENOENT.Error(),
 		"token_file: token":   "http.token_file: token does not hold one token",
 		"tls_ca: token":       "http.tls_ca: token contains no certificate",
 		"tls_cert: token":     "http.tls_key: is required with tls_cert",
@@ -197,4 +156,13 @@ func TestUnusableHTTPCredentialsAreNamedAtStartup(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", fields, found, want)
 		}
 	}
+}
+
+func texts(ms []hosttest.Message) []string {
+	var ts []string
+	for _, m := range ms {
+		ts = append(ts, m.Text())
+	}
+	slices.Sort(ts)
+	return ts
 }

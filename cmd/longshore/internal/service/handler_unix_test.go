@@ -242,3 +242,45 @@ func TestCRLFScriptIsReportedAtStartup(t *testing.T) {
 		t.Errorf("got findings %v and log %q, want only a warning", found, log.String())
 	}
 }
+
+func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
+	const prefix = "there is no dead-letter destination, so these failures discard a message: "
+	const both = "; add dead_letter and max_attempts, or give these failures the outcome drop"
+	for fields, want := range map[string]string{
+		"http: {url: 'http://localhost'}":                                      prefix + "HTTP 4xx" + both,
+		"http: {url: 'http://localhost'}, max_attempts: 3":                     prefix + "HTTP 4xx, a failed last attempt; add dead_letter",
+		"http: {url: 'http://localhost', on_status: {4xx: drop}}":              "",
+		"http: {url: 'http://localhost'}, dead_letter: {to: e, name: dead}":    "",
+		"exec: {command: [cat], on_exit: {1: give_up}}":                        prefix + "exit status 1, exit status 65, exit status 70" + both,
+		"exec: {command: [cat], on_exit: {65: drop, 70: drop}}":                "",
+		"exec: {command: [cat], persistent: true}, max_elapsed: 1h, floor: 1s": prefix + "reply dead_letter, a failed last attempt; add dead_letter",
+	} {
+		b := hosttest.NewBroker()
+		b.Source("in", hosttest.Group())
+		f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, lossy: true, backoff: {delays: [1s]}, "+fields+"}]")
+		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace()}})
+		tables, err := h.Explain(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, fd := range RewordTables(tables)[0].Findings {
+			if fd.Option == "dead_letter" {
+				got += fd.Message + "; " + fd.Fix
+			}
+		}
+		if got != want {
+			t.Errorf("%s:\ngot  %q\nwant %q", fields, got, want)
+		}
+	}
+}
+
+func (s handlerService) wantNothingSettled(t *testing.T) {
+	t.Helper()
+	s.wantPublished(t, "dead")
+	for _, v := range s.broker.Verdicts("in") {
+		if v.Kind != core.VerdictRelease { // a release returns the message without using up an attempt
+			t.Errorf("got verdict %v, want the message unsettled", v)
+		}
+	}
+}
