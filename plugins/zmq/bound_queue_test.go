@@ -4,6 +4,8 @@ package zmq_test
 
 import (
 	"fmt"
+	"net"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -33,7 +35,11 @@ func TestPeerThatAsksForAuthenticationIsDisconnected(t *testing.T) {
 		b := newBystander(t, binds(settings.PatternQueue, anyPort))
 		p := dialRaw(t, b.reader.address())
 		p.writeRaw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // imitate libzmq, which hangs up here if the mechanisms differ
-		p.nc.Close()
+		if runtime.GOOS == "windows" {
+			p.nc.(*net.TCPConn).CloseWrite() // Close resets the connection, which would discard the greeting
+		} else {
+			p.nc.Close()
+		}
 		waittest.Until(t, "the peer is logged", func() bool {
 			return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "PLAIN, CURVE")) == 1
 		})
