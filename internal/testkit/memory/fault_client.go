@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -88,6 +89,13 @@ func (c *Client) Signal(s syscall.Signal) error {
 func (c *Client) Kill() error {
 	if err := c.Signal(syscall.SIGKILL); err != nil {
 		return err
+	}
+	if runtime.GOOS == "windows" {
+		// Wine sometimes leaves the connection of a killed process open.
+		if p, err := os.FindProcess(c.pid); err == nil {
+			_, _ = p.Wait()
+		}
+		c.Disconnect()
 	}
 	<-c.p.gone
 	return nil
