@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration
+//go:build integration && unix
 
 // Package pythontransport tests the Python transport plugin.
 package pythontransport

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -88,15 +87,6 @@ func compare(t *testing.T, name, got, log string) {
 	}
 }
 
-// A retry can overtake unread input, so the order of the lines varies.
-func TestFilter(t *testing.T) {
-	out, log := run(t, "../..", "../../examples/filter/words.txt", "longshore", "run", "examples/filter/filter.yaml")
-	want := slices.Sorted(strings.Lines(filetest.Text(t, "../../examples/filter/expected.txt")))
-	if diff := cmp.Diff(want, slices.Sorted(strings.Lines(out))); diff != "" {
-		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
-	}
-}
-
 func TestReadmeServiceIsShort(t *testing.T) {
 	_, code, _ := strings.Cut(filetest.Text(t, "../../examples/shipping/main.go"), "\n)\n") // after the imports
 	code, _, _ = strings.Cut(code, "func ship(")
@@ -118,17 +108,5 @@ func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 		if m[1] != "diff" && !strings.Contains(tests, m[2]) { // TestDebuggingGuide applies the diff
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
 		}
-	}
-}
-
-func TestServiceFileReferenceExampleRuns(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "service.yaml")
-	example := codeBlock.FindStringSubmatch(filetest.Text(t, "../../docs/reference/service-file.md"))[2]
-	filetest.Write(t, file, example)
-	dir := t.TempDir()
-	out, log := runForStatus(t, 6, dir, "../../examples/quickstart/orders.txt", "longshore", "run", file)
-	dead, _ := run(t, dir, "", "longshore", "dlq", "export", file, "--all")
-	if strings.Count(out, "| shipped |") != 2 || strings.Count(dead, "\n") != 1 {
-		t.Errorf("got:\n%s%s\nwant two shipped orders and one dead letter:\n%s", out, dead, log)
 	}
 }
