@@ -164,6 +164,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		"core": {"internal/text/term"},
 		"plugins": {
 			"internal/base/backoff", "internal/base/gctune", "internal/base/loglimit", "internal/base/monitor",
+			"internal/base/filelock", "internal/base/osfile", "internal/base/syserr", // these hide how Windows differs
 			"internal/client/deadpeer", "internal/client/pgclient", "internal/text/redact",
 		},
 	}
