@@ -51,9 +51,6 @@ func CreateUnnamed(dir, prefix string) (*os.File, error) {
 // MakePrivate makes an existing file private.
 func MakePrivate(path string) error { return makePrivate(path) }
 
-// MkdirPrivate creates a private directory.
-func MkdirPrivate(path string) error { return mkdirPrivate(path) }
-
 // Stat is like [os.Stat]. A file that is being removed does not exist.
 func Stat(path string) (fs.FileInfo, error) { return stat(path) }
 

@@ -70,14 +70,13 @@ func TestPrivateFilesInAPublicDirectory(t *testing.T) {
 	like, err := OpenLike("like", create, private)
 	check(t, err)
 	check(t, like.Close())
-	check(t, MkdirPrivate("directory"))
 	filetest.Write(t, "changed", "")
 	check(t, os.Chmod("changed", 0o644))
 	if filetest.IsPrivate(t, "changed") {
 		t.Error("an ordinary file is private")
 	}
 	check(t, MakePrivate("changed"))
-	for _, name := range []string{"private", "like", "directory", "changed"} {
+	for _, name := range []string{"private", "like", "changed"} {
 		if !filetest.IsPrivate(t, name) {
 			t.Errorf("%s is not private", name)
 		}

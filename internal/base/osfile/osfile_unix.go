@@ -29,7 +29,6 @@ func openLike(path string, flag int, model *os.File) (*os.File, error) {
 }
 
 func makePrivate(path string) error              { return os.Chmod(path, 0o600) }
-func mkdirPrivate(path string) error             { return os.Mkdir(path, 0o700) }
 func stat(path string) (fs.FileInfo, error)      { return os.Stat(path) }
 func rename(from, to string) error               { return os.Rename(from, to) }
 func remove(path string) error                   { return os.Remove(path) }

@@ -38,7 +38,7 @@ var (
 func openFile(path string, flag int, _ fs.FileMode) (*os.File, error) { return open(path, flag, nil) }
 
 func openPrivate(path string, flag int) (*os.File, error) {
-	list, err := privateList("")
+	list, err := privateList()
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +105,9 @@ func createFile(path string, access, disposition, options uint32, list *windows.
 	runtime.LockOSThread() // the status belongs to the thread
 	defer runtime.UnlockOSThread()
 	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+	attributes := windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: list}
 	for start := time.Now(); ; time.Sleep(busyPoll) {
-		handle, err := windows.CreateFile(name, access, share, attributes(list), disposition, options, 0)
+		handle, err := windows.CreateFile(name, access, share, &attributes, disposition, options, 0)
 		if err == nil {
 			return os.NewFile(uintptr(handle), path), nil
 		}
@@ -122,22 +123,18 @@ func createFile(path string, access, disposition, options uint32, list *windows.
 	}
 }
 
-func attributes(list *windows.SECURITY_DESCRIPTOR) *windows.SecurityAttributes {
-	return &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: list}
-}
-
 // privateList returns an access list that inherits nothing, and gives full access to this user, the system and
-// administrators. entryFlags are the SDDL flags of its entries.
-func privateList(entryFlags string) (*windows.SECURITY_DESCRIPTOR, error) {
+// administrators.
+func privateList() (*windows.SECURITY_DESCRIPTOR, error) {
 	user, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
 		return nil, fmt.Errorf("look up the current user: %w", err)
 	}
-	return windows.SecurityDescriptorFromString(fmt.Sprintf("D:P(A;%[1]s;FA;;;%[2]s)(A;%[1]s;FA;;;SY)(A;%[1]s;FA;;;BA)", entryFlags, user.User.Sid))
+	return windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + user.User.Sid.String() + ")(A;;FA;;;SY)(A;;FA;;;BA)")
 }
 
 func makePrivate(path string) error {
-	list, err := privateList("")
+	list, err := privateList()
 	if err != nil {
 		return err
 	}
@@ -148,21 +145,6 @@ func makePrivate(path string) error {
 	}
 	if err != nil && !syserr.Is(err, syscall.ENOTSUP) {
 		return &fs.PathError{Op: "set the access list of", Path: path, Err: err}
-	}
-	return nil
-}
-
-func mkdirPrivate(path string) error {
-	list, err := privateList("OICI") // files and subdirectories inherit the entries
-	if err != nil {
-		return err
-	}
-	name, err := windows.UTF16PtrFromString(path)
-	if err == nil {
-		err = windows.CreateDirectory(name, attributes(list))
-	}
-	if err != nil {
-		return &fs.PathError{Op: "mkdir", Path: path, Err: err}
 	}
 	return nil
 }
