@@ -230,4 +230,3 @@ func TestNewStdioOfClosedFiles(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
