@@ -15,6 +15,7 @@ if [ ! -e "$root/complete" ]; then
 	mmdebstrap --quiet --variant=apt --include=wine,wine64 \
 		--dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' trixie "$root" >&2
 	mkdir -p "$root/run/user/0" # for the socket of Wine's server, which would otherwise be in the shared /tmp
+	echo 127.0.0.1 localhost >"$root/etc/hosts"
 	# Create drive C: once, because that takes a while.
 	unshare --net --pid --fork --kill-child --mount-proc="$root/proc" chroot "$root" \
 		env -u TMPDIR WINEPREFIX=/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml= sh -c 'wine wineboot && wineserver --wait' >&2
