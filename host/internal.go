@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
@@ -101,6 +102,11 @@ func (r *run) recordCheck(isValid bool) {
 	}
 	if isValid {
 		checked.Brokers = r.brokers()
+		for _, s := range r.subs {
+			if s.declared.Reply.State == fate.RouteOpen {
+				checked.Replying = append(checked.Replying, s.endpoint.config.To(s.config.name))
+			}
+		}
 	}
 	r.host.mu.Lock()
 	defer r.host.mu.Unlock()

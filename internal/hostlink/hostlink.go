@@ -55,6 +55,8 @@ type Host interface {
 type Checked struct {
 	View    probe.View
 	Brokers []queue.Broker // the endpoints' brokers; nil unless the configuration is valid
+	// Replying lists the subscriptions that send replies. It is nil unless the configuration is valid.
+	Replying []core.Destination
 }
 
 // Parts are the internals of a host that package hosttest may use.

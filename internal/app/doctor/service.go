@@ -56,11 +56,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		all, _ := h.Explain(ctx) // ignore the error, which the configuration check has already reported
 		return all
 	})
-	for _, e := range endpoints {
-		if len(broken) == 0 && !checked.View[e.name].Description.GetRequests() {
-			r.noteReplies(e.name, tables())
-		}
-	}
+	r.noteReplies(checked)
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
@@ -123,11 +119,11 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 
 // noteReplies notes the subscriptions that reply on a transport without native requests. The broker's own way to
 // address a reply may not reach them. For example, JetStream does not store a request's reply subject.
-func (r *Report) noteReplies(endpoint string, tables []core.Table) {
-	for _, t := range tables {
-		if t.Endpoint == endpoint && t.Reply != "" {
+func (r *Report) noteReplies(checked hostlink.Checked) {
+	for _, s := range checked.Replying {
+		if !checked.View[s.Endpoint].Description.GetRequests() {
 			r.Add("replies", fmt.Sprintf("subscription %s of endpoint %s: only a reply-to header is answered, unless ReplyTo is set; "+
-				"the transport's page says how a requester sets that header", t.Subscription, endpoint), nil)
+				"the transport's page says how a requester sets that header", s.Name, s.Endpoint), nil)
 		}
 	}
 }
