@@ -102,8 +102,8 @@ func TestTLSLoginsAndPermissions(t *testing.T) {
 func TestCredentialsFileLogin(t *testing.T) {
 	t.Parallel()
 	must := func(s string, err error) string { check(t, err); return s }
-	newKey := func(create func(nkeys.Alg) (nkeys.KeyPair, error)) (nkeys.KeyPair, string) {
-		key, err := create(nkeys.AlgEd25519)
+	newKey := func(create func() (nkeys.KeyPair, error)) (nkeys.KeyPair, string) {
+		key, err := create()
 		check(t, err)
 		return key, must(key.PublicKey())
 	}
@@ -159,7 +159,7 @@ func TestCredentialsFileLogin(t *testing.T) {
 func TestNKeyLoginWithTLSFirst(t *testing.T) {
 	t.Parallel()
 	newUser := func() (public, seedFile string) {
-		key, err := nkeys.CreateUser(nkeys.AlgEd25519)
+		key, err := nkeys.CreateUser()
 		check(t, err)
 		public, publicErr := key.PublicKey()
 		seed, seedErr := key.Seed()
