@@ -42,7 +42,7 @@ UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io 
 	github.com/bufbuild buf.build cel.dev github.com/tetratelabs github.com/quic-go
 # make lint runs vet.
 CHECK_FLAGS := -ldflags=-s -vet=off $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
-test test-integration test-race needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
+test test-integration test-race needs reports check lint lint-windows bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
 
 # $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build
 # cache, which all checkouts share. actionlint has a module of its own, so that its
@@ -139,13 +139,17 @@ reports: needs build ## write a conformance report for each transport to bin/rep
 check: lint fresh vuln ## run lint, fresh and vuln
 
 .PHONY: lint
-lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
+lint: lint-web lint-python lint-manifest lint-windows ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
 	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES) ./tools; do \
 		echo "golangci-lint $$m"; (cd $$m && $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
 	$(PURE) $(GO) -C tools run ./headerlint $(CURDIR)
 	$(BUF) lint
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
 	sed 's/\[\[.Program]]/plugin/' cmd/longshore/internal/scaffold/template/.github/workflows/ci.yml.tmpl | $(call tool,actionlint,tools/actionlint) -
+
+.PHONY: lint-windows
+lint-windows: ## the part of lint that checks the code and its tests as they compile for Windows
+	lint=$(call tool,golangci-lint) && GOOS=windows $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run ./...
 
 .PHONY: lint-python
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python examples (needs python3 with venv)

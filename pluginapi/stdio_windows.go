@@ -85,6 +85,10 @@ func redirect(_, stderr *os.File) (*os.File, error) {
 
 func (s *stdStream) read(ctx context.Context, b []byte) (int, error) {
 	n, err := s.call(ctx, s.file.Read, b)
+	// Closing another of this process's handles to the same pipe cancels the read too.
+	for n == 0 && errors.Is(err, windows.ERROR_OPERATION_ABORTED) {
+		n, err = s.call(ctx, s.file.Read, b)
+	}
 	switch {
 	case n > 0:
 		return n, nil

@@ -13,10 +13,16 @@ status=0
 # The tests have no network, and Wine has no go command.
 "$go" mod download
 "$go" -C test/thirdparty mod download
-GOOS=windows "$go" build -o "$programs/" ./cmd/longshore ./plugins/*/longshore-transport-* \
+GOOS=windows "$go" build -tags integration -o "$programs/" ./cmd/longshore ./plugins/*/longshore-transport-* \
+	./internal/testkit/mosquitto/longshore-mqtt-outside \
 	./internal/testkit/memory/longshore-transport-memory ./internal/testkit/testplugin/longshore-transport-test
 
 TMPDIR=/tmp ./tools/with-wine.sh "$go" test "${flags[@]}" -tags integration,emulation -v ./test/windows -programs "$programs" || status=1
-GOOS=windows PROGRAMTEST_PREBUILT=Z:$programs ./tools/with-wine.sh "$go" test "${flags[@]}" -exec wine \
-	./host ./host/hosttest ./host/journal ./host/service ./pluginapi/... ./internal/plugin/process ./internal/base/... || status=1
+
+test_in_wine() { # GO-TEST-ARGUMENT...
+	GOOS=windows PROGRAMTEST_PREBUILT=Z:$programs ./tools/with-wine.sh "$go" test "${flags[@]}" -exec wine "$@" || status=1
+}
+test_in_wine ./host ./host/test/lifecycle ./host/service ./host/hosttest ./host/journal ./pluginapi/... ./plugins/pipe \
+	./internal/plugin/process ./internal/base/... ./cmd/longshore ./cmd/longshore/internal/{command,install}
+test_in_wine ./plugins/file/internal/writer -run 'TestRotation(While|Waits|Keeps)' # its other tests are slow under Wine
 exit "$status"

@@ -14,8 +14,8 @@ const (
 )
 
 var (
-	// anyURL also matches a URL in quotes, or in a line of a .env file.
-	anyURL = regexp.MustCompile(`^\s*((export\s+)?\w+=)?["']?(jdbc:|[A-Za-z][\w+.:-]*://)`)
+	// anyURL also matches a URL in quotes, or in a line of a .env file. A scheme of one letter is a drive.
+	anyURL = regexp.MustCompile(`^\s*((export\s+)?\w+=)?["']?(jdbc:|[A-Za-z][\w+.:-]+://)`)
 	// settings matches the key=value strings of libpq and ADO.NET.
 	settings = regexp.MustCompile(`(?i)^[\s"']*(\w+\s*=(.*[\s;"'])?)?(host|hostaddr|server|dbname|database|user|password|service)\s*=`)
 	// fileName matches a name such as host=web1/retries.db, which is more likely a path.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -63,10 +64,10 @@ func matchEnv(patterns ...string) []string {
 	var names []string
 	entries := os.Environ()
 	for _, pattern := range patterns {
-		prefix, isPrefix := strings.CutSuffix(envKey(pattern), "*")
+		prefix, isPrefix := strings.CutSuffix(childproc.EnvKey(pattern), "*")
 		for _, entry := range entries {
 			name, _, _ := strings.Cut(entry, "=")
-			if key := envKey(name); key == envKey(pattern) || isPrefix && prefix != "" && strings.HasPrefix(key, prefix) {
+			if key := childproc.EnvKey(name); key == childproc.EnvKey(pattern) || isPrefix && prefix != "" && strings.HasPrefix(key, prefix) {
 				names = append(names, name)
 			}
 		}
@@ -101,7 +102,7 @@ func environ(extraNames, startupEnv []string, runDir string, stdio bool) []strin
 	var unique []string
 	for _, entry := range slices.Backward(env) {
 		name, _, _ := strings.Cut(entry, "=")
-		if key := envKey(name); !seen[key] {
+		if key := childproc.EnvKey(name); !seen[key] {
 			seen[key] = true
 			unique = append(unique, entry)
 		}

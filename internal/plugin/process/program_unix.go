@@ -46,8 +46,5 @@ func userDataDir(home string) string { return filepath.Join(home, ".local", "sha
 // systemEnv returns the variables that programs need only on this system.
 func systemEnv() []string { return nil }
 
-// envKey returns the form in which this system compares the names of variables.
-func envKey(name string) string { return name }
-
 // notAProgram describes a file of no executable format.
 const notAProgram = "neither a binary nor a script with a #! line"

@@ -4,7 +4,6 @@ package process
 
 import (
 	"os"
-	"strings"
 	"syscall"
 )
 
@@ -26,9 +25,6 @@ func isNoexecMount(string) bool { return false }
 
 // systemEnv returns the variables that programs need only on this system.
 func systemEnv() []string { return []string{"SystemRoot", "TEMP", "TMP", "USERPROFILE", "PATHEXT"} }
-
-// envKey returns the form in which this system compares the names of variables.
-func envKey(name string) string { return strings.ToUpper(name) }
 
 // ownExecutable returns the path from which the running program was started.
 func ownExecutable() (string, error) { return os.Executable() }

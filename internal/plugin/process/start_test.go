@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -378,7 +379,7 @@ func TestEnvironment(t *testing.T) {
 	got := map[string]string{}
 	for line := range strings.SplitSeq(text, "\n") {
 		name, value, _ := strings.Cut(line, "=")
-		name = envKey(name)
+		name = childproc.EnvKey(name)
 		if _, twice := got[name]; twice {
 			t.Errorf("%s is there twice", name)
 		}
@@ -394,7 +395,7 @@ func TestEnvironment(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"SECRET", "all_proxy", "NOT_SET", envBin, handshake.EnvStdio} {
-		if value, ok := got[envKey(name)]; ok {
+		if value, ok := got[childproc.EnvKey(name)]; ok {
 			t.Errorf("%s=%s is passed on", name, value)
 		}
 	}
