@@ -28,6 +28,8 @@ import (
 // the key, or can no longer confirm that it has it. After PostgreSQL restarts, its transport cancels
 // slow handlers whose messages must run again in order. A handler that returns an error after that
 // uses no attempt, and its message runs again.
+//
+// A batch is cancelled as a whole, so its messages from other partitions run again too.
 var ErrReassigned = settlement.ErrReassigned
 
 // outcomeMapper turns handler results into outcomes. Runners of all payload types share it.

@@ -122,6 +122,11 @@ func WithJournal(j Journal) Option {
 // published early, shortly before the deadline, if their destination keeps messages
 // after this process exits. The others are lost.
 //
+// If a source has no acks and the host has a journal, no handler starts after half of d, and the
+// journal stores the remaining messages. If messages are still arriving after three quarters of d,
+// running handlers are cancelled early, to make room for them. Without a timeout, storing begins
+// after 10 s, and receiving ends within 20 s.
+//
 // Run returns within 2 s of the deadline even if a plugin is frozen. The plugin is killed,
 // or left behind if it is in-process, and listed in an [*AbandonedError].
 func WithDrainLimit(d time.Duration) Option {

@@ -39,6 +39,9 @@ type send struct {
 //
 // The name is used as is. Build names from untrusted text with
 // [github.com/longshore-go/longshore/host/naming].
+//
+// A name that is chosen per message may never be created, so a refusal uses one of the handler's
+// attempts. With [Publisher.PublishWith] or [Forward] and a journal, a full queue or quota uses none.
 func WithName(name string) SendOption {
 	return func(s *send) {
 		s.name, s.named = name, true

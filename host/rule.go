@@ -126,6 +126,9 @@ func DeadLetterTo(d core.Destination, opts ...DeadLetterOption) Rule {
 // Startup refuses RetryTo if the transport counts deliveries, because a copy would reset the count.
 // If d is a Pulsar topic that a shared subscription reads, the broker delays the copies, so they
 // survive a crash without a journal.
+//
+// If copies return under another name, a name template sees that name. Use [RetryToFunc] to keep the
+// original one.
 func RetryTo(d core.Destination) Rule {
 	return Rule{"RetryTo", caller(), func(s *ruleSet) *problem {
 		s.retryTo = d
@@ -189,6 +192,9 @@ func OnPanic(r Reaction) Rule {
 // OnUndecodable sets the outcome for a message that cannot be decoded. The default
 // is [AsDeadLetter]. Under [Lossy] it is [AsDrop], except with [HandleTypes], [CloudEvents]
 // or a schema registry. The failure is always logged, and the handler is not called.
+//
+// A JSON object is undecodable if the handler's struct has its fields only in a nested object, as in
+// an envelope. So is null for a struct or a scalar, unless you add [AllowNull].
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.onUndecodable = r

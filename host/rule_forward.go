@@ -17,6 +17,9 @@ import (
 // is sent as received, minus the x-ruststream-retry-count and x-longshore-*
 // headers; see [core.SchemaHeader] for an exception. Use [Message.Replace] to change the
 // payload. With Forward the handler may be nil.
+//
+// Some brokers refuse a bad message with the same error as a full queue. That message then blocks its
+// destination until you park or cancel it with "longshore retries".
 func Forward(d core.Destination, opts ...ForwardOption) Rule {
 	return Rule{"Forward", caller(), func(s *ruleSet) *problem {
 		rules := forwardRules{forward: d}

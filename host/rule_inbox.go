@@ -52,6 +52,8 @@ type InboxOption func(*inboxRules) *problem
 // batch is then halved until a message fails alone, and only that one uses an attempt. Each
 // call has its own Timeout, and each rollback calls the functions of [Message.OnNotAcked].
 //
+// A message in a batch of 32 can thus run six times, so use smaller batches if failures are common.
+//
 // With [KeepOrder], the inbox also marks a message that was dead-lettered, dropped or skipped
 // with [AsAck], if the transport gives it an ID. A redelivery is then given up without running,
 // because its effect would follow those of later messages. A replay does run.

@@ -3,6 +3,9 @@
 // Package dlq defines the contents of the dead-letter store, and what a journal must
 // implement to be one. Package journal implements it on SQLite, and its Admin type lists,
 // edits, replays and deletes dead letters.
+//
+// The host records the results of a replay in batches. After a crash, the messages that succeeded in
+// about the last 100 ms therefore run again.
 package dlq
 
 import (

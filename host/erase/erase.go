@@ -86,6 +86,9 @@ func (q Query) Validate() error {
 // left. If the report has gaps, the error matches [ErrIncomplete]. After any other error, the report
 // counts the messages deleted so far. It is safe to call Run again.
 //
+// Even if no message matches, Run clears the matching errors of finished replays, and rewrites a
+// SQLite file.
+//
 // j is a [journal.Admin], or the result of a PostgreSQL journal's Admin method. With any other
 // Inspector, Run reports that it could not reach everything.
 func Run(ctx context.Context, j journal.Inspector, q Query, confirm func(Report) error) (Report, error) {

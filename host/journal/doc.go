@@ -19,6 +19,13 @@
 // A local retry can await a destination instead of its due time. The journal counts such retries
 // for each destination, and returns the oldest first when the host asks for them.
 //
+// If the host crashes between storing a retry and acking the message, the broker redelivers it. If
+// that delivery fails too, the journal recognizes its position, such as a Kafka offset, and keeps one
+// retry. MQTT and RabbitMQ messages have no position, so both are retried.
+//
+// A message that cannot be published is parked. The host tries it again after delays that grow from 5
+// seconds to 5 minutes.
+//
 // # Scheduled messages
 //
 // A scheduled message is one that the application has published for a later time. It is not a

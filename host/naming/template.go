@@ -11,6 +11,9 @@
 //
 // Write {{ and }} for literal braces.
 //
+// When a retry copy is handled, {name} is the copy's topic. To keep the original name in a service
+// file, replace name in retry_to with "keep_name: true".
+//
 // A header or level must be 1 to 255 bytes of letters, digits, - and _, so that it cannot add a
 // level or a wildcard. If the template's own text has slashes but no dots or colons, all
 // printable characters except / \ + # * > and $ are allowed.

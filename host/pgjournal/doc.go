@@ -14,6 +14,10 @@
 // ends its open transactions and releases its claims. If it was only stalled, it starts no more of
 // those, its late results are ignored, and it joins again.
 //
+// A replica that cannot reach the database hands its KeepOrder and inbox subscriptions over to the
+// others. On Kafka and Pulsar, it rejoins once the database has worked for 10 seconds, so that one
+// successful heartbeat causes no rebalance.
+//
 // A failover to an asynchronous standby can undo a handler's commit. A retry's result therefore
 // counts only on the server that it was claimed from, which is recognized by its start time. As a
 // consequence, a plain restart of the database also repeats the retries that were in flight.

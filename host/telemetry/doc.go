@@ -16,6 +16,9 @@
 // A histogram appears with its first sample. The age of the oldest handler call includes its
 // inbox transaction. That age and the count of dead letters can lag by five seconds.
 //
+// Label values never come from messages, so the number of series stays bounded. Message types without
+// a handler share the value _OTHER.
+//
 // # Spans
 //
 // In spans and metrics, messaging.system is the transport's name, or the conventions' longer form of it,

@@ -45,14 +45,24 @@
 // never confirmed. Publishing fails while the disk is full, and resumes when there is space. No
 // partial record remains.
 //
+// SeaStreamer's own writer can corrupt a file that ends in a partial record, so after a crash let
+// this package write first.
+//
 // If the file is replaced, a live reader finishes the old file and then reads the new one from its
 // beginning. If the file is deleted, the reader waits for a new one.
+//
+// If unread rotated files were deleted, a reader logs L-STREAM and skips to the oldest remaining
+// file. A group fails at startup only if the newest file that it had reached is gone. Restore that
+// file, or reset the group.
 //
 // By default, a publish is confirmed once it is synced to disk. Concurrent publishes share one sync,
 // so use Forward, Workers or PublishAsync for a high rate.
 //
 // A group's position is in <groups>/<group>/<subscription>.pos, with "*" written as "+". With over
 // 65,536 unacked records the position stops advancing, so later records may be redelivered.
+//
+// A nacked record waits for its delay in the plugin, so a restart redelivers it early. While 10,000
+// of them wait, the subscription receives no new records.
 //
 // # Backlog
 //

@@ -5,6 +5,9 @@
 // A subscription is a member of a consumer group. For each partition, it commits the offset of the
 // first unacked record. Kafka cannot redeliver a single record, so the host retries locally.
 //
+// A new group commits its start position before the service is ready, so an early crash skips
+// nothing.
+//
 // # Record format
 //
 // Record headers keep their names, values and order. A null header value becomes empty, and a name
@@ -60,4 +63,6 @@
 //
 // After a crash or a rebalance, all records after the last committed offset are delivered again,
 // including those that were acked. See docs/reference/transports/kafka.md.
+//
+// A seek to a message's position moves only that message's partition.
 package kafka

@@ -11,6 +11,10 @@
 // The plugin manages sessions itself, on top of paho.Client, so that it can ack each message
 // separately. Storing QoS 2 state on disk would not make a handler's effects happen exactly once.
 //
+// A message is acked when its handler finishes, so a slow message blocks no others. MQTT requires
+// acks in arrival order, but the tested brokers accept any order. If yours disconnects, set
+// ordered_acks.
+//
 // An endpoint has one connection by default. A connection per subscription would need client IDs that
 // the broker's access rules do not list.
 //
@@ -91,6 +95,10 @@
 // If the broker reports that another client has taken over the session, the plugin does not
 // reconnect until the service restarts. Reconnecting would evict the other client in turn.
 // Mosquitto 2.0.11 does not report takeovers.
+//
+// To show whether a service is online, use a fixed client_id, and retain birth and will on one topic.
+// Every connect publishes the birth. A crash, a lost connection or a shutdown triggers the will. Give
+// each replica its own topic.
 //
 // # Caveats
 //

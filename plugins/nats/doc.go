@@ -18,11 +18,16 @@
 // Headers must total less than 64 KiB. Publishing fails if a name has spaces, non-ASCII characters
 // or separators such as "/". It also fails if a value has line breaks or surrounding spaces.
 //
+// host.WithDedupID sets Nats-Msg-Id. The stream then ignores messages with the same ID, for two
+// minutes by default.
+//
 // # Existing consumers
 //
 // An existing consumer cannot have a backoff, priority groups or headers-only delivery. If its
 // max_deliver is lowered too far while the service runs, the subscription is down until it is
 // raised again.
+//
+// It must also be a pull consumer for exactly the subscription's subject, with explicit acks.
 //
 // # Order
 //
@@ -67,6 +72,8 @@
 //
 // Reading resumes once the cluster has elected new leaders. Each request that was lost during the
 // election adds up to ten seconds.
+//
+// If the cluster loses its majority, the service reports that it is not ready within 30 seconds.
 //
 // The plugin pings the server every second, and detects a dead connection within 11 seconds.
 //

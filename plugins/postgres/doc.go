@@ -22,6 +22,9 @@
 // After a restart or failover, acks of earlier deliveries are refused, because the handlers' writes may be
 // lost. A subscription therefore returns those deliveries to the queue before it claims again.
 //
+// It first waits up to three seconds for its running handlers. Slower ones are cancelled if they
+// could break key order.
+//
 // Idle subscriptions wait for a notification, and share one query that polls for them all. After a
 // message, a subscription also claims at growing intervals. It skips the first of these claims while
 // all its messages come with notifications.
@@ -62,6 +65,12 @@
 // # Caveats
 //
 // Keys are compared by a 64-bit hash, so two keys can, very rarely, wait for each other.
+//
+// Do not reset the schema's sequences, or give them a CACHE. A cursor relies on IDs that only grow,
+// so messages would arrive seconds late and out of order.
+//
+// To remove the messages of a topic that has no group, such as a mistyped one, pass NULL as the group
+// to remove_group.
 //
 // The plugin's publishes wait for the disk even if synchronous_commit is off, because a confirmed
 // message must survive a crash. So does the creation of a group. The SQL functions use the setting of their caller.

@@ -43,6 +43,9 @@
 // Non-persistent topics do not support patterns, seeking, ack timeouts, delays or chunking, and
 // cannot hold dead letters.
 //
+// The plugin creates dead_letter_subscription on each dead-letter topic, unless the service itself
+// subscribes to that topic.
+//
 // # Retries at the broker
 //
 // The plugin uses no retry topics. The host owns retries, so a dead letter can go to any endpoint.
@@ -57,6 +60,8 @@
 //
 // The broker redelivers whole batches. The plugin skips the messages that it has acked or is still
 // handling. It delays a retry by up to a second, so that a batch's failures return together.
+//
+// A nacked message waits for its delay in the plugin, so a restart redelivers it early.
 //
 // To report a stall, the plugin needs the broker's limit of unacked messages. Without admin_url, it
 // can only guess at that limit, and only on the sole consumer of a shared subscription. Delayed
@@ -95,6 +100,9 @@
 // library can add about 15 seconds before delivery resumes.
 //
 // A broker takes 30 to 60 seconds to drop a silent consumer.
+//
+// A subscription is down while its topic is missing, or once no broker has served one of its
+// partitions for 20 seconds.
 //
 // By default, Pulsar takes about 30 seconds to replace a crashed broker. A service that starts in
 // that time exits, unless host.WithConnectLimit is raised.

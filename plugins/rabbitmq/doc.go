@@ -74,6 +74,10 @@
 //
 // With the default heartbeat, the plugin detects a dead connection within 15 seconds.
 //
+// If the service's node loses the cluster's majority, the service is not ready within 20 seconds. If
+// a subscription's queue or exchange is deleted, that subscription is down until it is declared
+// again.
+//
 // # OAuth 2
 //
 // When the token in password_file is replaced, open connections switch to it within two seconds and
@@ -95,6 +99,9 @@
 //
 // If one of an exchange's bound queues is full, each repeated publish gives the other queues a
 // duplicate. If one has no leader, all publishing to the exchange is delayed.
+//
+// The delay between such tries therefore grows to five minutes. If the routing key is chosen per
+// message, each try uses an attempt instead.
 //
 // A message larger than the queue's max-length-bytes never fits, so it blocks the outgoing messages
 // behind it.

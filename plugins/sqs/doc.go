@@ -16,6 +16,9 @@
 //
 // A message from a fair queue keeps its group when it is forwarded or dead-lettered to SQS.
 //
+// SNS filter policies cannot see the headers in longshore.headers. A topic therefore refuses a
+// message with more than ten headers, or nine if its payload is encoded.
+//
 // # Design
 //
 // AWS bills each request, and a request holds at most ten messages. The transport therefore batches

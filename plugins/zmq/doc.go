@@ -56,6 +56,8 @@
 // a request starts with an id frame and an empty frame instead. A REP socket echoes these
 // automatically, and a ROUTER must do so itself.
 //
+// A request that times out may still have been handled.
+//
 // On an incoming request, the plugin sets reply-to to "zmq-reply:" and the peer's identity in
 // lowercase hex. A REQ peer's identity gets a random suffix per connection, so that it never
 // receives an old reply. A second DEALER with the same identity is refused. If it replaced the
@@ -77,6 +79,10 @@
 //
 // At shutdown, a queue or fan-out sender waits until its peers have read everything. Over TCP, it can
 // only tell that the peer's kernel has the bytes.
+//
+// That wait lasts until the shutdown timeout, or 20 seconds without one. If messages are still
+// unread, the service exits with status 5. The sender does not wait for a fan-out subscriber that has
+// read nothing for 5 seconds.
 //
 // A bound queue or fan-out can publish to its own subscription. Its retry copies stay in the
 // plugin, because on the socket they would deadlock behind new messages. They go ahead of those

@@ -3,6 +3,8 @@
 // Package otlp exports a service's traces and metrics as configured by the standard
 // OTEL_* variables. Telemetry problems are logged and never stop the service, because
 // the variables may be intended for its handlers.
+//
+// At shutdown, the final export can take 5 seconds, or OTEL_EXPORTER_OTLP_TIMEOUT if that is set.
 package otlp
 
 import (

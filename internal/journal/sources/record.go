@@ -6,6 +6,9 @@
 // Each replica adds a [Report] to the record. [State.Changes] and [State.Unread] find the sources that
 // were left behind. A [Move] is a planned change, and [State.Progress] decides when it may end.
 //
+// A source's messages are counted when its last reader shuts down, so newer ones may be waiting. A
+// crash leaves no count.
+//
 // A journal stores the record as one JSON document, so all rules are here and none is in SQL.
 //
 // # Design

@@ -4,6 +4,11 @@
 // per message and reports the outcome with its exit status. A [Pool] keeps the
 // program running and exchanges lines of JSON with it.
 //
+// Once a Pool's program has replied, a process that fails before it reads begins an outage. Calls
+// then share the running processes. If there are none, their messages wait without using attempts,
+// and the handlers of other types keep running. With types, MQTT, ZeroMQ or a fixed ack timeout,
+// waiting messages need keep_order to stay in order.
+//
 // # Caveats
 //
 //   - A command runs in its own process group, which is killed when it exits. A child
