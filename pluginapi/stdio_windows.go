@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -51,16 +52,8 @@ func newStdStream(h windows.Handle) *stdStream {
 }
 
 func duplicate(f *os.File) (*stdStream, error) {
-	conn, err := f.SyscallConn()
+	h, err := childproc.Duplicate(f, false)
 	if err != nil {
-		return nil, err
-	}
-	var h windows.Handle
-	closedErr := conn.Control(func(original uintptr) {
-		self := windows.CurrentProcess()
-		err = windows.DuplicateHandle(self, windows.Handle(original), self, &h, 0, false, windows.DUPLICATE_SAME_ACCESS)
-	})
-	if err := errors.Join(closedErr, err); err != nil {
 		return nil, err
 	}
 	return newStdStream(h), nil

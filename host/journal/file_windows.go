@@ -55,7 +55,10 @@ func pinSideFile(path, suffix string) (*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		_ = f.Close() // nothing was written
+		// The file may be one that another program has left behind.
+		if err := errors.Join(osfile.CopyAccess(path+suffix, model), f.Close()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
 		// Unlike osfile, package os does not allow removal. It fails if the file was removed meanwhile.
 		f, err = os.Open(path + suffix)
 		if err == nil || time.Since(start) > lockWait {

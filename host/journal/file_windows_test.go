@@ -40,3 +40,12 @@ func TestReadOnlyAttributeOfTheDirectoryIsIgnored(t *testing.T) {
 	defer os.Chmod(filepath.Dir(path), 0o700)
 	equal(t, add(openAt(t, path), entry("a", 0)), []string{"1"})
 }
+
+func TestSideFilesOfAnotherProgramBecomePrivate(t *testing.T) {
+	path := filepath.Join(filetest.PublicDir(t), "retries.db")
+	check(t, openAt(t, path).Close())
+	filetest.Write(t, path+"-wal", "")
+	equal(t, filetest.IsPrivate(t, path+"-wal"), false)
+	openAt(t, path)
+	equal(t, filetest.IsPrivate(t, path+"-wal"), true)
+}

@@ -72,19 +72,28 @@ func ReadBuffered(r *os.File, b []byte) (n int) {
 func WatchInput(_, w *os.File) (isUnread func() bool) {
 	// Peeking would block while the child waits in a read. A flush returns once the pipe is empty. It gets a
 	// handle of its own, so that closing w does not wait for it.
-	var pipe windows.Handle // stays invalid if w has been closed
-	if conn, err := w.SyscallConn(); err == nil {
-		_ = conn.Control(func(h uintptr) {
-			self := windows.CurrentProcess()
-			_ = windows.DuplicateHandle(self, windows.Handle(h), self, &pipe, 0, false, windows.DUPLICATE_SAME_ACCESS)
-		})
-	}
 	var read atomic.Bool
-	if pipe != 0 {
+	if pipe, err := Duplicate(w, false); err == nil { // it fails if w has been closed
 		go func() {
 			read.Store(windows.FlushFileBuffers(pipe) == nil)
 			_ = windows.CloseHandle(pipe)
 		}()
 	}
 	return func() bool { return !read.Load() }
+}
+
+// Duplicate returns a new handle of f, which the caller must close.
+func Duplicate(f *os.File, inheritable bool) (h windows.Handle, err error) {
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closedErr := conn.Control(func(original uintptr) {
+		self := windows.CurrentProcess()
+		err = windows.DuplicateHandle(self, windows.Handle(original), self, &h, 0, inheritable, windows.DUPLICATE_SAME_ACCESS)
+	})
+	if closedErr != nil {
+		return 0, os.ErrClosed
+	}
+	return h, err
 }

@@ -149,6 +149,47 @@ func makePrivate(path string) error {
 	return nil
 }
 
+// CopyAccess gives an existing file the access list of model. It fails if the file belongs to a stranger, who
+// could change the list back.
+func CopyAccess(path string, model *os.File) error {
+	const parts = windows.OWNER_SECURITY_INFORMATION | windows.DACL_SECURITY_INFORMATION
+	want, err := windows.GetSecurityInfo(windows.Handle(model.Fd()), windows.SE_FILE_OBJECT, parts)
+	if syserr.Is(err, syscall.ENOTSUP) {
+		return nil
+	}
+	if err == nil {
+		err = setAccess(path, want)
+	}
+	if err != nil {
+		return &fs.PathError{Op: "set the access list of", Path: path, Err: err}
+	}
+	return nil
+}
+
+func setAccess(path string, want *windows.SECURITY_DESCRIPTOR) error {
+	f, err := openAny(path, windows.READ_CONTROL|windows.WRITE_DAC)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // nothing was written
+	has, err := windows.GetSecurityInfo(windows.Handle(f.Fd()), windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION)
+	if err != nil {
+		return err
+	}
+	owner, _, ownerErr := has.Owner()
+	modelOwner, _, modelErr := want.Owner()
+	user, userErr := windows.GetCurrentProcessToken().GetTokenUser()
+	if err := errors.Join(ownerErr, modelErr, userErr); err != nil {
+		return err
+	}
+	isRoot := owner.IsWellKnown(windows.WinBuiltinAdministratorsSid) || owner.IsWellKnown(windows.WinLocalSystemSid)
+	if !isRoot && !owner.Equals(modelOwner) && !owner.Equals(user.User.Sid) {
+		return errors.New("the file belongs to another user; take ownership of it, or run as that user")
+	}
+	const parts = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
+	return windows.SetKernelObjectSecurity(windows.Handle(f.Fd()), parts, want)
+}
+
 // openAny opens an existing file or directory.
 func openAny(path string, access uint32) (*os.File, error) {
 	return createFile(path, access, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS, nil)

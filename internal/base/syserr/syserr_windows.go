@@ -25,7 +25,6 @@ var codes = map[syscall.Errno][]syscall.Errno{
 	syscall.ENOTSUP:       {windows.ERROR_NOT_SUPPORTED, windows.ERROR_INVALID_FUNCTION},
 	syscall.EPIPE:         {windows.ERROR_BROKEN_PIPE, windows.ERROR_NO_DATA, windows.ERROR_PIPE_NOT_CONNECTED, windows.WSAESHUTDOWN},
 	syscall.EROFS:         {windows.ERROR_WRITE_PROTECT},
-	syscall.ETIMEDOUT:     {windows.WSAETIMEDOUT, windows.ERROR_SEM_TIMEOUT},
 	syscall.ETXTBSY:       {windows.ERROR_SHARING_VIOLATION},
 }
 

@@ -146,7 +146,7 @@ func caseNewerHostProtocol(t *Trial) {
 				t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field %d (%s) must be %q", versions, strings.Join(fields, "|"), i+1, want.is, want.value)
 			}
 		}
-		if hasCertificate := len(fields) > 5 && fields[5] != ""; hasCertificate != mutualTLS {
+		if hasCertificate := len(fields) > 5 && fields[5] != ""; hasCertificate != mutualTLS { //nolint:staticcheck // the constant differs between systems
 			t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field 6 (certificate) must be %s", versions, strings.Join(fields, "|"), wantedCertificate)
 		}
 		if problem := raw.socketProblem(fields[3]); problem != "" {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -49,13 +50,13 @@ func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err erro
 	sys := childproc.Attributes()
 	if stdio != nil {
 		for _, f := range []*os.File{stdio.In, stdio.Out} {
-			h, err := inheritable(f)
+			h, err := childproc.Duplicate(f, true)
 			if err != nil {
 				return nil, nil, fmt.Errorf("pass on standard input and output: %w", err)
 			}
 			defer func() { _ = windows.CloseHandle(h) }()
 			sys.AdditionalInheritedHandles = append(sys.AdditionalInheritedHandles, syscall.Handle(h))
-			if isConsole(h) {
+			if term.IsTerminal(f) {
 				// Only processes of the same console can use it. The SDK catches that console's events.
 				sys.CreationFlags = windows.CREATE_NEW_PROCESS_GROUP
 			}
@@ -72,19 +73,6 @@ func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err erro
 	go c.wait()
 	return c, hostEnds, nil
 }
-
-// inheritable duplicates a file's handle for a child.
-func inheritable(f *os.File) (h windows.Handle, err error) {
-	self := windows.CurrentProcess()
-	// The handle of a closed file has the value that stands for this process.
-	if windows.Handle(f.Fd()) == self {
-		return 0, os.ErrClosed
-	}
-	err = windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &h, 0, true, windows.DUPLICATE_SAME_ACCESS)
-	return h, err
-}
-
-func isConsole(h windows.Handle) bool { return windows.GetConsoleMode(h, new(uint32)) == nil }
 
 func (c *child) wait() {
 	defer close(c.done)

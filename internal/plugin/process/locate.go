@@ -135,7 +135,7 @@ func DataDir() string {
 	if data := os.Getenv("XDG_DATA_HOME"); data != "" {
 		return filepath.Join(data, "longshore", "plugins")
 	}
-	if home := os.Getenv(homeVariable); home != "" {
+	if home := os.Getenv(HomeVariable); home != "" {
 		return filepath.Join(userDataDir(home), "longshore", "plugins")
 	}
 	return ""
@@ -237,7 +237,7 @@ func SearchDirs() []SearchDir {
 		add("beside the executable", filepath.Dir(executable), "")
 	}
 
-	add("XDG_DATA_HOME", DataDir(), "neither it nor "+homeVariable+" is set")
+	add("XDG_DATA_HOME", DataDir(), "neither it nor "+HomeVariable+" is set")
 
 	// Skip empty and relative entries. They refer to the working directory, which may
 	// hold untrusted files.

@@ -38,8 +38,8 @@ func checkPermission(path string, mode os.FileMode) *startProblem {
 	return nil
 }
 
-// homeVariable names the directory from which userDataDir derives its result.
-const homeVariable = "HOME"
+// HomeVariable names the directory from which userDataDir derives its result.
+const HomeVariable = "HOME"
 
 func userDataDir(home string) string { return filepath.Join(home, ".local", "share") }
 

@@ -12,8 +12,8 @@ const (
 	badArchitecture = syscall.ENOEXEC
 	// notAProgram describes a file of no executable format.
 	notAProgram = "not a Windows program"
-	// homeVariable names the directory from which userDataDir derives its result.
-	homeVariable = "LOCALAPPDATA"
+	// HomeVariable names the directory from which userDataDir derives its result.
+	HomeVariable = "LOCALAPPDATA"
 )
 
 func userDataDir(localAppData string) string { return localAppData }

@@ -18,4 +18,4 @@ func (s *Server) Freeze(tb testing.TB) {
 	tb.Fatal("cannot freeze PostgreSQL on Windows")
 }
 
-func (s *Server) thaw() {}
+func (s *Server) thaw() { s.frozen = nil }

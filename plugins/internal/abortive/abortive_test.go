@@ -5,6 +5,7 @@ package abortive
 import (
 	"io"
 	"net"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -28,7 +29,7 @@ func TestCloseResetsTheConnection(t *testing.T) {
 	defer server.Close()
 	client.Close()
 	_, err = io.ReadAll(server)
-	if err == nil { // Wine can report a reset as EOF. After an orderly close, the first write would succeed.
+	if err == nil && runtime.GOOS == "windows" { // Wine can report a reset as EOF. After an orderly close, the first write would succeed.
 		_, err = server.Write([]byte("x"))
 	}
 	if !syserr.Is(err, syscall.ECONNRESET, syscall.EPIPE) {

@@ -3,13 +3,17 @@
 package command
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // headerFile is where a command writes its output headers: a temporary file. PowerShell cannot open a pipe
@@ -20,7 +24,7 @@ type headerFile struct {
 }
 
 func newHeaderFile(_ *exec.Cmd, to io.Writer, _ bool) (headerFile, error) {
-	f, err := os.CreateTemp("", "longshore-headers-")
+	f, err := osfile.OpenPrivate(filepath.Join(os.TempDir(), "longshore-headers-"+rand.Text()), os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return headerFile{}, fmt.Errorf("%w: create a file for its headers: %w; set TMP to a writable directory", ErrBusy, err)
 	}

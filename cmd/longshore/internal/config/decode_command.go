@@ -104,7 +104,7 @@ func (d *decoder) warnUnexpanded(n *yaml.Node, path string, words []string) {
 			name = m[1] + m[2]
 		}
 		if name != "" {
-			d.warn(n, path, "commands inherit the environment, so write "+fmt.Sprintf(variableExample, name), "references are not expanded in commands")
+			d.warn(n, path, "commands inherit the environment, so "+fmt.Sprintf(variableAdvice, name), "references are not expanded in commands")
 		}
 	}
 }

@@ -10,7 +10,7 @@ const (
 	homeVariable     = "HOME"
 	backslashEscapes = true
 	shellExample     = `[sh, -c, "SCRIPT"]`
-	variableExample  = `[sh, -c, 'PROGRAM "$%s"']`
+	variableAdvice   = `write [sh, -c, 'PROGRAM "$%s"']`
 )
 
 // commandToken matches blanks, a quoted string, an escape, plain text or a stray quote.

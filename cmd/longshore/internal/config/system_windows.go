@@ -7,9 +7,9 @@ import "regexp"
 const (
 	homeVariable     = "USERPROFILE"
 	backslashEscapes = false // it separates directories
-	// The examples avoid cmd.exe, which can run the text in a variable as a command.
-	shellExample    = `[powershell, -Command, "SCRIPT"]`
-	variableExample = `[powershell, -Command, 'PROGRAM $env:%s']`
+	// cmd.exe can run the text in a variable as a command, and Windows PowerShell can split it into arguments.
+	shellExample   = `[powershell, -Command, "SCRIPT"]`
+	variableAdvice = `read %s inside the program`
 )
 
 // commandToken matches blanks, a quoted string, plain text or a stray quote.

@@ -31,7 +31,7 @@ const (
 	storeLock  = ".lock"
 )
 
-var errNoDirectory = errors.New("there is no plugin directory; set " + homeVariable + " or XDG_DATA_HOME to an absolute path")
+var errNoDirectory = errors.New("there is no plugin directory; set " + process.HomeVariable + " or XDG_DATA_HOME to an absolute path")
 
 // Store is a directory of installed plugins. One process at a time can open it.
 type Store struct {
@@ -132,6 +132,11 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	if err != nil {
 		return nil, err
 	}
+	isWindows := handshake.ExeSuffix() == windowsSuffix
+	// An archive may also hold the build for Windows.
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return !isWindows && len(entries) > 1 && strings.HasSuffix(e.Name(), windowsSuffix)
+	})
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("found no plugin; name a Go main package, or an archive with an executable %sNAME", handshake.FilePrefix)
 	}
@@ -139,7 +144,7 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	for _, e := range entries {
 		_, _ = fmt.Fprintf(progress, "Checking %q\n", e.Name())
 		path := filepath.Join(dir, e.Name())
-		if ext := strings.ToLower(filepath.Ext(path)); ext == ".bat" || ext == ".cmd" { // it would start now, but not as an .exe file
+		if ext := strings.ToLower(filepath.Ext(path)); isWindows && (ext == ".bat" || ext == ".cmd") { // it would start now, but not as an .exe file
 			return nil, fmt.Errorf("%q is a batch file; install the plugin's .exe file", e.Name())
 		}
 		// Flush the file first, because Windows can refuse that for a program that has just run.

@@ -11,11 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/base/filelock"
 )
 
-const (
-	homeVariable = "HOME"
-	// flushAccess opens a file for Sync. A program cannot start while it is open for writing.
-	flushAccess = os.O_RDONLY
-)
+// flushAccess opens a file for Sync. A program cannot start while it is open for writing.
+const flushAccess = os.O_RDONLY
 
 func isExecutable(info fs.FileInfo) bool { return info.Mode()&0o111 != 0 }
 

@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	homeVariable = "LOCALAPPDATA"
 	// flushAccess opens a file for Sync, which Windows allows only to a writer.
 	flushAccess = os.O_WRONLY
 	// retiredPrefix starts the name of a program that was running when it was replaced or removed. Windows can

@@ -61,7 +61,9 @@ func (w *Writer) initEmptyFile(h format.Header) error {
 		return fmt.Errorf("begin %s: %w", path, err)
 	}
 	if _, err = f.Write(initialBytes(h, 1, w.opts.Now().UnixMilli())); err != nil {
-		err = errors.Join(err, os.Truncate(path, 0)) // on Windows, f can only append
+		if f.Truncate(0) != nil { // on Windows, f can only append
+			err = errors.Join(err, os.Truncate(path, 0))
+		}
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("begin %s: %w", path, err)

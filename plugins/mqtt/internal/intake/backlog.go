@@ -9,6 +9,7 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -109,6 +110,6 @@ func (in *Intake) dropBacklog() uint64 {
 func backlogError(err error) error {
 	return &packet.ProtocolError{
 		Code: packet.CodeReceiveMaximum, Type: packets.PUBLISH,
-		Reason: fmt.Sprintf("cannot keep the messages beyond receive_maximum in a temporary file: %v; check %s, or upgrade the broker", err, tempDirVariable),
+		Reason: fmt.Sprintf("cannot keep the messages beyond receive_maximum in a temporary file: %v; check %s, or upgrade the broker", err, osfile.TempDirVariable),
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -50,7 +51,7 @@ func (r *receiver) skip(n int) {
 
 func TestBacklogWaitsOnDiskAndKeepsItsOrder(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv(intake.TempDirVariable, dir)
+	t.Setenv(osfile.TempDirVariable, dir)
 	synctest.Test(t, func(t *testing.T) {
 		b, rc := overrun(t, intake.Session{})
 		other := b.open("b", 1)
@@ -93,11 +94,11 @@ func TestBacklogEndsWithItsLink(t *testing.T) {
 }
 
 func TestBacklogWithoutATemporaryDirectoryEndsTheLink(t *testing.T) {
-	t.Setenv(intake.TempDirVariable, filepath.Join(t.TempDir(), "missing"))
+	t.Setenv(osfile.TempDirVariable, filepath.Join(t.TempDir(), "missing"))
 	b, _ := overrun(t, intake.Session{})
 	b.send(q1(1, "a", "1", "a"))
 	want(t, "abort code", b.link.abortCode(), packet.CodeReceiveMaximum)
-	want(t, "names the fix", strings.Contains(b.link.ended.Error(), intake.TempDirVariable), true)
+	want(t, "names the fix", strings.Contains(b.link.ended.Error(), osfile.TempDirVariable), true)
 }
 
 func TestIdenticalMessagesBeyondTheReceiveMaximumAreDistinct(t *testing.T) {

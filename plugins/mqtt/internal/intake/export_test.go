@@ -99,5 +99,3 @@ func (in *Intake) CheckTotals() string {
 	}
 	return ""
 }
-
-const TempDirVariable = tempDirVariable

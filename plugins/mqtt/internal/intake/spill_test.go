@@ -14,6 +14,7 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
@@ -145,12 +146,12 @@ func TestFailedCompactionLosesNothing(t *testing.T) {
 		b.send(q1(id+1, "paused", fmt.Sprint(id)), q1(id+100, "busy", strings.Repeat("x", 4<<20)))
 	}
 	dir := t.TempDir()
-	t.Setenv(intake.TempDirVariable, filepath.Join(dir, "missing"))
+	t.Setenv(osfile.TempDirVariable, filepath.Join(dir, "missing"))
 	busy.skip(3)
 	_, size := b.in.Files()
 	want(t, "MiB on disk", size>>20, 12)
 
-	t.Setenv(intake.TempDirVariable, dir)
+	t.Setenv(osfile.TempDirVariable, dir)
 	b.send(q1(200, "busy", "x"))
 	busy.skip(1)
 	_, size = b.in.Files()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // maxLoggedTopic limits the length of a topic in a warning.
@@ -28,7 +30,7 @@ var eventText = [events]string{
 	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start: true to remove the stale subscription",
 	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start: true to remove it",
 	expired:    "messages expired while queued and were not delivered",
-	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check " + tempDirVariable + ", or lower receive_maximum",
+	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check " + osfile.TempDirVariable + ", or lower receive_maximum",
 }
 
 // warnings counts events and collects log records, which are written after the

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
@@ -50,7 +51,7 @@ func TestLargeBacklogWaitsOnDisk(t *testing.T) {
 			if !writable {
 				dir, wantOnDisk, wantWarning = filepath.Join(dir, "missing"), 0, true
 			}
-			t.Setenv(intake.TempDirVariable, dir)
+			t.Setenv(osfile.TempDirVariable, dir)
 			b := newFixture(t)
 			rc := b.open("a", 1)
 			b.up(intake.Session{})
@@ -59,7 +60,7 @@ func TestLargeBacklogWaitsOnDisk(t *testing.T) {
 				b.send(q1(uint16(i+1), "a", payload(i), "a"))
 			}
 			want(t, "payloads on disk", rc.OnDisk(), wantOnDisk)
-			want(t, "warning", len(b.log.Lines(intake.TempDirVariable)) > 0, wantWarning)
+			want(t, "warning", len(b.log.Lines(osfile.TempDirVariable)) > 0, wantWarning)
 			files, _ := os.ReadDir(dir)
 			want(t, "visible files", len(files), 0)
 			all := rc.all()

@@ -16,10 +16,9 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/filelock"
 )
 
 // Limits for replacing a stale socket file, which a killed process leaves behind. A
@@ -74,9 +73,8 @@ func lockDir(ctx context.Context, dir string) (unlock func()) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	for err = unix.EWOULDBLOCK; errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EINTR); {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err != nil && !backoff.Sleep(ctx, lockRetry) {
+	for errors.Is(filelock.Try(f, filelock.Exclusive), filelock.ErrLocked) {
+		if !backoff.Sleep(ctx, lockRetry) {
 			break
 		}
 	}
