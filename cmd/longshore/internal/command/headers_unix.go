@@ -31,7 +31,7 @@ func newHeaderFile(cmd *exec.Cmd, to io.Writer, wanted bool) (headerFile, error)
 
 // finish copies wanted headers after the command has exited. It does not wait for the pipe to close,
 // because background processes often inherit it without using it.
-func (f headerFile) finish() error { //nolint:unparam // it can fail on Windows
+func (f headerFile) finish() error {
 	f.pipe.finish(time.Now())
 	return nil
 }
