@@ -98,6 +98,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	options = append(options, kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait))
+	// If the client cannot tell where a partition was truncated, it would otherwise guess, and could skip records.
+	options = append(options, kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	return c.session.newClient(ctx, append(options, c.budget.options()...)...)
 }
 
