@@ -54,6 +54,9 @@ func TestRoundTrip(t *testing.T) {
 				endpoint = append(endpoint, "-s", setting)
 			}
 			dir := t.TempDir()
+			if transport == "nats" { // only a publish creates the stream
+				longshore(t, dir, slices.Concat([]string{"pub", "orders", "unread"}, endpoint)...)
+			}
 			sub := slices.Concat([]string{"sub", "orders", "--consume", "--count", "1"}, endpoint)
 			log := start(t, wine(t, dir, filepath.Join(*programs, "longshore.exe"), sub...))
 			waittest.Until(t, "sub is ready", func() bool { return strings.Contains(log(), "Subscribed") })
