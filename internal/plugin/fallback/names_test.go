@@ -25,8 +25,7 @@ var otherMeanings = map[string][]string{
 	"cmd/longshore/internal/cli/shell_flags.go":  {"file"},                             // --file
 	"cmd/longshore/internal/config/schema.go":    {"postgres", "postgres", "postgres"}, // the journal's setting
 	"cmd/longshore/internal/config/variables.go": {"file"},                             // ${file:...}
-	"host/journal/database.go":                   {"file"},                             // SQLite's URL scheme
-	"host/pgjournal/import_source.go":            {"file"},                             // SQLite's URL scheme
+	"internal/base/osfile/osfile.go":             {"file"},                             // SQLite's URL scheme
 }
 
 // ownDatabase lists the only file that may import a transport. It needs one for the queue in a journal's database.

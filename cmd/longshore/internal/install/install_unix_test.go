@@ -60,3 +60,11 @@ func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
 		})
 	}
 }
+
+func TestWindowsBuildInAnArchiveIsIgnored(t *testing.T) {
+	s, plugin := open(t), wrapper(t, "unix")
+	check(t, response{body: tarball(t, entry{name: fileName, content: plugin}, entry{name: fileName + ".exe", content: "MZ"})}.install(t, s))
+	if filetest.Text(t, s.path("file")) != plugin {
+		t.Error("the plugin is not installed")
+	}
+}

@@ -132,10 +132,9 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	if err != nil {
 		return nil, err
 	}
-	isWindows := handshake.ExeSuffix() == windowsSuffix
 	// An archive may also hold the build for Windows.
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return !isWindows && len(entries) > 1 && strings.HasSuffix(e.Name(), windowsSuffix)
+		return handshake.ExeSuffix() != windowsSuffix && len(entries) > 1 && strings.HasSuffix(e.Name(), windowsSuffix)
 	})
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("found no plugin; name a Go main package, or an archive with an executable %sNAME", handshake.FilePrefix)
@@ -144,7 +143,7 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	for _, e := range entries {
 		_, _ = fmt.Fprintf(progress, "Checking %q\n", e.Name())
 		path := filepath.Join(dir, e.Name())
-		if ext := strings.ToLower(filepath.Ext(path)); isWindows && (ext == ".bat" || ext == ".cmd") { // it would start now, but not as an .exe file
+		if ext := strings.ToLower(filepath.Ext(path)); ext == ".bat" || ext == ".cmd" { // it would start now, but not as an .exe file
 			return nil, fmt.Errorf("%q is a batch file; install the plugin's .exe file", e.Name())
 		}
 		// Flush the file first, because Windows can refuse that for a program that has just run.
