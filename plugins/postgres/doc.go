@@ -29,6 +29,8 @@
 // message, a subscription also claims at growing intervals. It skips the first of these claims while
 // all its messages come with notifications.
 //
+// While a subscription keeps up, its acks wait up to 120 ms for each other, unless it has KeepOrder.
+//
 // Claims and acks hold an advisory lock on their group. Each is a single query with a small result,
 // so a client that freezes or disappears cannot keep that lock.
 //

@@ -24,11 +24,11 @@ import (
 const (
 	// maxClaim limits the messages per claim, which keeps the query short and its result within the socket's buffer.
 	maxClaim = 1000
-	// minPollInterval is the wait after the first empty claim. It doubles with each further one,
+	// minPollInterval is the wait after the first empty claim. It grows with each further one,
 	// until the poller takes over.
 	minPollInterval = 5 * time.Millisecond
-	// quietTime replaces the first three waits and their claims, while notifications cover all messages.
-	quietTime = (1 + 2 + 4) * minPollInterval
+	// quietTime replaces the first waits and their claims, while notifications cover all messages.
+	quietTime = 35 * time.Millisecond
 )
 
 // reader leases the messages of one subscription.
@@ -77,8 +77,8 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	wait := minPollInterval
 	if left := time.Until(r.quietUntil); left > 0 {
 		r.quietUntil = time.Time{}
-		sleep(ctx, left, r.wake)   // the poller can skip this reader, because a claim follows
-		wait = 8 * minPollInterval // continue with the fourth wait
+		sleep(ctx, left, r.wake) // the poller can skip this reader, because a claim follows
+		wait = quietTime
 	}
 	for ctx.Err() == nil {
 		// Do not cancel a running claim, which could leave messages leased with no consumer.
@@ -89,10 +89,20 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 			return err
 		case !more:
 			r.await(ctx, wait)
-			wait = min(2*wait, r.pollInterval)
+			wait = min(nextWait(wait), r.pollInterval)
 		}
 	}
+	r.pacer.setAwaited(true) // the window is full, or the subscription is pausing or stopping
 	return nil
+}
+
+// nextWait lengthens the wait between empty claims. Short waits grow slowly, because a steady trickle without
+// notifications is found only by these claims.
+func nextWait(wait time.Duration) time.Duration {
+	if wait < quietTime/2 {
+		return wait * 3 / 2
+	}
+	return 2 * wait
 }
 
 // await waits until r is woken. If wait is shorter than the poll interval, it also returns after wait.

@@ -51,7 +51,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	group := changes[len(changes)-1].group
 	if r := s.poller.readerOf(group); r != nil {
 		defer r.wakeForRetry(changes)
-		done := r.pacer.await(ctx)
+		done := r.pacer.await(ctx, changes)
 		defer done()
 	}
 	s.lastErrors.save(ctx, verdicts)

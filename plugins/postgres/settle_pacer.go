@@ -4,13 +4,19 @@ package postgres
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 )
 
-// settlePause is the pause between batches of acks. It is several times as long as a commit on a local disk,
-// and far shorter than the shortest lease.
-const settlePause = 10 * time.Millisecond
+const (
+	// settlePause is the pause between batches of acks. It is several times as long as a commit on a local disk.
+	settlePause = 10 * time.Millisecond
+	// tricklePause replaces it before fewer than minAckBatch acks, so that the acks of a light load share commits too.
+	// An ack can wait through two pauses, which is still far shorter than the shortest lease.
+	tricklePause = 60 * time.Millisecond
+	minAckBatch  = 4
+)
 
 // settlePacer keeps a subscription's acks from delaying its new messages.
 //
@@ -36,9 +42,13 @@ func (p *settlePacer) setAwaited(awaited bool) {
 	}
 }
 
-// await waits until the next batch of acks may be sent. Call done after sending it.
-func (p *settlePacer) await(ctx context.Context) (done func()) {
-	if left := settlePause - time.Since(*p.lastEnd.Load()); left > 0 && p.keepingUp.Load() {
+// await waits until a batch of changes may be sent. Call done after sending it.
+func (p *settlePacer) await(ctx context.Context, changes []change) (done func()) {
+	pause := settlePause
+	if len(changes) < minAckBatch && !slices.ContainsFunc(changes, func(c change) bool { return c.action != actionAck }) {
+		pause = tricklePause
+	}
+	if left := pause - time.Since(*p.lastEnd.Load()); left > 0 && p.keepingUp.Load() {
 		sleep(ctx, left, p.behind)
 	}
 	return func() { p.lastEnd.Store(new(time.Now())) }
