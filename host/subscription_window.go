@@ -25,10 +25,11 @@ import (
 // With [KeepOrder] and a PostgreSQL journal, the window also covers twice the time that the lookup
 // of held keys takes. In all, it covers at most 200 ms of work.
 //
-// So that fetches and acks go in batches, the window then reads up to 32 more messages ahead, as long
-// as it covers at most 300 ms of work. While one of those is queued for every worker, an ack waits up to 200 ms.
-// Neither applies to batch handlers, under a rate limit, or if the source has no acks, locks keys, has an ack
-// timeout under 5 s, or returns unacked messages only when their ack timeout ends.
+// If that is fewer than 32 messages, the window reads up to 32 more ahead, so that fetches and acks go in batches. It
+// then covers at most 300 ms of work. While one of those is queued for every worker, an ack waits up to 200 ms.
+// Neither applies to batch handlers, to handlers that take over 75 ms on average, or under a rate limit. Nor do they
+// if the source has no acks, locks keys, has an ack timeout under 5 s, or returns unacked messages only when
+// their ack timeout ends.
 //
 // Otherwise, while a self-sizing window has a backlog, acks and forwards wait up to 4 ms to share a call to
 // the plugin. Local retries wait up to 10 ms to share a commit.

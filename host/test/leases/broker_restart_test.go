@@ -71,8 +71,7 @@ func TestBrokerRestartKeepsTheOrderAndAttemptsOfPrefetchedMessages(t *testing.T)
 				w.wantNoAttemptSpent()
 				// Handlers keep running until the replica has reconnected, which can take as long again as a short outage.
 				down += min(down, 3*time.Second)
-				// Each restart also refuses the acks that were waiting for a batch, which takes up to one handlerTime.
-				if got, most := len(w.allRuns())-1200, w.workers*(int(down/handlerTime)+3*len(downs)); got > most {
+				if got, most := len(w.allRuns())-1200, w.workers*(int(down/handlerTime)+2*len(downs)); got > most {
 					w.t.Errorf("%d messages ran twice, want at most %d", got, most)
 				}
 			})

@@ -14,6 +14,9 @@ import (
 const (
 	// reserveTime is the most work that a window with a reserve keeps queued.
 	reserveTime = 300 * time.Millisecond
+	// maxReserveCall is the longest average handler call that gets a reserve. Beside slower calls a fetch and an
+	// ack cost little, and repeating them after a lost connection costs much.
+	maxReserveCall = reserveTime / 4
 	// maxReserve limits how many more messages can repeat or come late after a crash.
 	maxReserve = 32
 	// reserveMemory is about how many handler calls the size of the reserve is based on. With only a few,
@@ -56,6 +59,10 @@ func (d *Dispatcher) reserveSize() int {
 	r := &d.pace.reserve
 	// A batch's acks already go together. Under a rate limit, the workers are idle after each message.
 	if !d.auto.Reserve || d.c.Batch != nil || d.c.Pace != nil {
+		return 0
+	}
+	// Fast handlers fill batches without a reserve, and slow ones need none.
+	if d.pace.ahead >= maxReserve || r.busy > time.Duration(r.handled)*maxReserveCall {
 		return 0
 	}
 	fit := float64(r.handled) * float64(reserveTime) * float64(d.c.Workers) / float64(max(r.busy, 1))

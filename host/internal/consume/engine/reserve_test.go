@@ -80,6 +80,21 @@ func TestHandlerThatIsSometimesVerySlowGetsNoReserve(t *testing.T) {
 	})
 }
 
+func TestFastAndSlowHandlersGetNoReserve(t *testing.T) {
+	for call, want := range map[string]uint64{"500us": 4 + 40, "1ms": 4 + 20 + 32, "60ms": 4 + 20, "80ms": 4 + 1} {
+		t.Run(call, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newFixture(t, kindA, sleeps, func(s *setup) { s.o.Workers = 4 })
+				b.flood(200, time.Second, call)
+				time.Sleep(time.Minute)
+				if got := creditOf(b.p).Messages; got != want {
+					t.Errorf("got a window of %d, want %d", got, want)
+				}
+			})
+		})
+	}
+}
+
 func TestAcksWaitWhileTheWorkersHaveMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newOrdinaryFixture(t, kindA)

@@ -55,7 +55,6 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 		"slow":               {takes: []time.Duration{time.Second}, want: 1},
 		"slow workers":       {workers: 8, takes: []time.Duration{time.Second}, want: 8},
 		"10 ms":              {takes: []time.Duration{10 * time.Millisecond}, want: 31},
-		"200 ms":             {takes: []time.Duration{200 * time.Millisecond}, want: 2},
 		"too few to batch":   {workers: 16, takes: []time.Duration{time.Second}, want: 16},
 		"1 ms":               {takes: []time.Duration{time.Millisecond}, want: 6 + fullReserve},
 		"1 ms workers":       {workers: 4, takes: []time.Duration{time.Millisecond}, want: 24 + fullReserve},
@@ -70,7 +69,7 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 					s.o.Workers, s.o.Window.Messages = tt.workers, tt.fixed
 				})
 				for _, d := range tt.takes {
-					b.flood(1100, 20*d, d.String())
+					b.flood(2100, 20*d, d.String())
 					time.Sleep(time.Hour)
 				}
 				synctest.Wait()
@@ -90,8 +89,8 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 		want       uint64
 	}{
 		"near":         {kindA, []time.Duration{ms}, 6 + fullReserve},
-		"distant":      {kindA, []time.Duration{10 * ms}, 41 + fullReserve},
-		"very distant": {kindA, []time.Duration{150 * ms}, 201 + fullReserve},
+		"distant":      {kindA, []time.Duration{10 * ms}, 41},
+		"very distant": {kindA, []time.Duration{150 * ms}, 201},
 		"with pauses":  {kindA, []time.Duration{ms, 50 * ms, 50 * ms}, 6 + fullReserve},
 		"without acks": {core.Capabilities{}, []time.Duration{10 * ms}, 6},
 	} {
@@ -123,7 +122,7 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 		want      uint64
 	}{
 		"distant":         {kindA, 10 * time.Millisecond, "1us", 4096},
-		"slower handler":  {kindA, 10 * time.Millisecond, "1ms", 41 + fullReserve},
+		"slower handler":  {kindA, 10 * time.Millisecond, "1ms", 41},
 		"near":            {kindA, 2 * time.Millisecond, "1us", 1024},
 		"cumulative acks": {cumulative, 10 * time.Millisecond, "1us", 1024},
 	} {
@@ -152,7 +151,7 @@ func TestWindowCoversTheLookupOfHeldKeys(t *testing.T) {
 	}{
 		"near":         {[]time.Duration{ms, ms, ms}, 8 + fullReserve},
 		"distant":      {[]time.Duration{10 * ms, 10 * ms, 10 * ms}, 26 + fullReserve},
-		"very distant": {[]time.Duration{time.Second, time.Second, time.Second}, 201 + fullReserve},
+		"very distant": {[]time.Duration{time.Second, time.Second, time.Second}, 201},
 		"with pauses":  {[]time.Duration{ms, time.Second, time.Second}, 8 + fullReserve},
 		"slows down":   {[]time.Duration{ms, 10 * ms, 10 * ms, 10 * ms}, 26 + fullReserve},
 	} {
