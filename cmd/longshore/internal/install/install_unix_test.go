@@ -46,7 +46,7 @@ func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
 		`"../x" points outside`:           {body: zipFile(t, good, entry{name: `..\x`})},
 		"unpacked content is larger than": {body: zipFile(t, good, entry{name: "big", size: math.MaxInt64})},
 		"checksum error":                  {body: strings.Replace(zipFile(t, good), "# new", "# wen", 1)},
-		"found no plugin;":                {body: zipFile(t, entry{name: fileName + ".exe", link: "target"})},
+		"no plugin for this":              {body: zipFile(t, entry{name: fileName + ".exe", link: "target"})},
 		"is a batch file":                 {body: zipFile(t, entry{name: fileName + ".bat"})},
 	} {
 		t.Run(want, func(t *testing.T) {

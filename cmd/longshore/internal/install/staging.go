@@ -48,7 +48,7 @@ func (s *staging) take(ctx context.Context, fetch fetcher) (rejected goBuild, _ 
 			continue
 		}
 		// Flush the file now, so that commit only has to rename, and finishes quickly.
-		if err := moveInto(filepath.Join(s.dir, s.missing[i].Name), path); err != nil {
+		if err := flushAndReplace(filepath.Join(s.dir, s.missing[i].Name), path); err != nil {
 			return rejected, err
 		}
 		s.found = append(s.found, s.missing[i])
@@ -60,7 +60,10 @@ func (s *staging) take(ctx context.Context, fetch fetcher) (rejected goBuild, _ 
 // commit moves the builds into place.
 func (s *staging) commit() error {
 	for _, b := range s.found {
-		if err := moveInto(b.Path, filepath.Join(s.dir, b.Name)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(b.Path), 0o755); err != nil {
+			return err
+		}
+		if err := replace(b.Path, filepath.Join(s.dir, b.Name)); err != nil {
 			return err
 		}
 	}

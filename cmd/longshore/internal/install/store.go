@@ -132,12 +132,11 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 	if err != nil {
 		return nil, err
 	}
-	// An archive may also hold the build for Windows.
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return handshake.ExeSuffix() != windowsSuffix && len(entries) > 1 && strings.HasSuffix(e.Name(), windowsSuffix)
-	})
+	if handshake.ExeSuffix() != windowsSuffix { // fetchers keep builds for Windows, because a lock file can record them
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), windowsSuffix) })
+	}
 	if len(entries) == 0 {
-		return nil, fmt.Errorf("found no plugin; name a Go main package, or an archive with an executable %sNAME", handshake.FilePrefix)
+		return nil, fmt.Errorf("found no plugin for this system; name a Go main package, or an archive with an executable %sNAME", handshake.FilePrefix)
 	}
 	var plugins []Plugin
 	for _, e := range entries {
@@ -178,9 +177,9 @@ func (s *Store) commit(name, staged, upgrade string) error {
 	return os.Rename(source, s.sourcePath(name))
 }
 
-// moveInto flushes the file staged, and then renames it to path.
-func moveInto(path, staged string) error {
-	if err := errors.Join(flush(staged), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+// flushAndReplace flushes the file staged, and then renames it to path.
+func flushAndReplace(path, staged string) error {
+	if err := flush(staged); err != nil {
 		return err
 	}
 	return replace(path, staged)

@@ -143,7 +143,7 @@ func replaceFile(path string, write func(temp string) error) error {
 	if err := write(temp); err != nil {
 		return err
 	}
-	return moveInto(path, temp)
+	return flushAndReplace(path, temp)
 }
 
 // isInstalled reports whether path is an executable with the given checksum.
