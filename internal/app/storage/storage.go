@@ -7,7 +7,6 @@ package storage
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 
 	"github.com/longshore-go/longshore/host"
@@ -29,11 +28,7 @@ type Config struct {
 // Parse returns the journal at location, which is a path or a PostgreSQL connection string.
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
-	rest := location
-	if filepath.IsAbs(location) { // the colon in C:\Users\ann@corp\retries.db does not start a password
-		rest = location[len(filepath.VolumeName(location)):]
-	}
-	likeAddress := stored.IsAddress(rest) || hasServerKeyword.MatchString(rest) || pgclient.MayHoldPassword(rest)
+	likeAddress := stored.IsAddress(location) || hasServerKeyword.MatchString(location) || pgclient.MayHoldPassword(location)
 	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file is a path, even if its name looks like an address
 		return Config{Path: location}, nil
 	}

@@ -5,7 +5,7 @@ package storage
 import "testing"
 
 func TestDriveLetterDoesNotMakeAnAddress(t *testing.T) {
-	for _, path := range []string{`C:\data\j.db`, `C:/data/j.db`, `C:\Users\ann@corp\j.db`} {
+	for _, path := range []string{`C:\data\j.db`, `C:/data/j.db`, `C://data/j.db`, `C:\Users\ann@corp\j.db`} {
 		if got, err := Parse(path, "shop"); got != (Config{Path: path}) {
 			t.Errorf("%s: got %+v, %v", path, got, err)
 		}

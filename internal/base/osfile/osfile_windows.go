@@ -140,8 +140,7 @@ func makePrivate(path string) error {
 	}
 	f, err := openAny(path, windows.READ_CONTROL|windows.WRITE_DAC)
 	if err == nil {
-		const parts = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-		err = errors.Join(windows.SetKernelObjectSecurity(windows.Handle(f.Fd()), parts, list), f.Close())
+		err = errors.Join(setList(f, list), f.Close())
 	}
 	if err != nil && !syserr.Is(err, syscall.ENOTSUP) {
 		return &fs.PathError{Op: "set the access list of", Path: path, Err: err}
@@ -186,8 +185,13 @@ func setAccess(path string, want *windows.SECURITY_DESCRIPTOR) error {
 	if !isRoot && !owner.Equals(modelOwner) && !owner.Equals(user.User.Sid) {
 		return errors.New("the file belongs to another user; take ownership of it, or run as that user")
 	}
+	return setList(f, want)
+}
+
+// setList replaces a file's access list, and stops it from inheriting its directory's.
+func setList(f *os.File, list *windows.SECURITY_DESCRIPTOR) error {
 	const parts = windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION
-	return windows.SetKernelObjectSecurity(windows.Handle(f.Fd()), parts, want)
+	return windows.SetKernelObjectSecurity(windows.Handle(f.Fd()), parts, list)
 }
 
 // openAny opens an existing file or directory.

@@ -5,6 +5,8 @@ package stored
 import (
 	"os"
 	"regexp"
+
+	"github.com/longshore-go/longshore/internal/base/osfile"
 )
 
 // AddressWarning and AddressFix describe an existing journal whose name is an address.
@@ -14,8 +16,8 @@ const (
 )
 
 var (
-	// anyURL also matches a URL in quotes, or in a line of a .env file. A scheme of one letter is a drive.
-	anyURL = regexp.MustCompile(`^\s*((export\s+)?\w+=)?["']?(jdbc:|[A-Za-z][\w+.:-]+://)`)
+	// anyURL also matches a URL in quotes, or in a line of a .env file.
+	anyURL = regexp.MustCompile(`^\s*((export\s+)?\w+=)?["']?(jdbc:|[A-Za-z][\w+.:-]*://)`)
 	// settings matches the key=value strings of libpq and ADO.NET.
 	settings = regexp.MustCompile(`(?i)^[\s"']*(\w+\s*=(.*[\s;"'])?)?(host|hostaddr|server|dbname|database|user|password|service)\s*=`)
 	// fileName matches a name such as host=web1/retries.db, which is more likely a path.
@@ -26,7 +28,7 @@ var (
 
 // IsAddress reports whether path looks like a database address.
 func IsAddress(path string) bool {
-	return anyURL.MatchString(path) || settings.MatchString(path) && !fileName.MatchString(path)
+	return anyURL.MatchString(osfile.TrimDrive(path)) || settings.MatchString(path) && !fileName.MatchString(path)
 }
 
 // IsMistakenPath reports whether path looks like a database address, and no file has that name.
