@@ -17,12 +17,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -207,7 +207,7 @@ func TestConformInterrupted(t *testing.T) {
 				t.Errorf("got files %q, want none", got)
 			}
 			for _, pid := range running {
-				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !programtest.Alive(pid) })
+				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !childproc.Alive(pid) })
 			}
 			if got := files(t, temp); got != "" {
 				t.Errorf("temporary directories were left behind: %s", got)

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
@@ -113,7 +114,7 @@ func checkPluginsExited(t *testing.T, log string) {
 	for _, m := range pids.FindAllStringSubmatch(log, -1) {
 		pid := 0
 		_, _ = fmt.Sscan(m[1], &pid)
-		waittest.Until(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !programtest.Alive(pid) })
+		waittest.Until(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !childproc.Alive(pid) })
 	}
 }
 

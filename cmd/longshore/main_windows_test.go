@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
@@ -77,7 +78,7 @@ func TestInitialServiceShipsAndRejectsOrders(t *testing.T) {
 		run.Wait()
 		for _, m := range regexp.MustCompile(`plugin process started.* pid=(\d+)`).FindAllStringSubmatch(log.String(), -1) {
 			pid, _ := strconv.Atoi(m[1])
-			waittest.Until(t, "the killed service's plugin has exited", func() bool { return !programtest.Alive(pid) })
+			waittest.Until(t, "the killed service's plugin has exited", func() bool { return !childproc.Alive(pid) })
 		}
 	}()
 	waittest.Until(t, "the order is shipped", func() bool {

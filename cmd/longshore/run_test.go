@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -234,7 +235,7 @@ func TestCommandTimeout(t *testing.T) {
 		t.Errorf("the log does not mention the timeout:\n%s", r.err)
 	}
 	pid := programtest.AwaitPID(t, pidFile)
-	waittest.Until(t, "the command's child is gone", func() bool { return !programtest.Alive(pid) })
+	waittest.Until(t, "the command's child is gone", func() bool { return !childproc.Alive(pid) })
 }
 
 // When startup fails, the error names the line, the field and the fix. The exit status is 3, and standard

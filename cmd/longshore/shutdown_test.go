@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -105,7 +106,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	s.log.Await(t, "send the signal again to abort")
 	s.signal(t, syscall.SIGTERM) // use a different signal, because a repeated one could be ignored as a duplicate
 	s.wantExit(t, 143)
-	waittest.Until(t, "the command's child is gone", func() bool { return !programtest.Alive(pid) })
+	waittest.Until(t, "the command's child is gone", func() bool { return !childproc.Alive(pid) })
 }
 
 // When the drain limit expires, shutdown kills the running command, reports the unfinished work and exits
@@ -148,6 +149,6 @@ func TestKillLeavesNothing(t *testing.T) {
 	pid := programtest.AwaitPID(t, pidFile)
 	s.signal(t, syscall.SIGKILL)
 	_ = s.cmd.Wait()
-	waittest.Until(t, "the command is gone", func() bool { return !programtest.Alive(pid) })
+	waittest.Until(t, "the command is gone", func() bool { return !childproc.Alive(pid) })
 	checkPluginsExited(t, s.log.String())
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -64,7 +65,7 @@ func TestProgramServesAsItsOwnPlugins(t *testing.T) {
 		if err := r.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
-		waittest.Until(t, "the plugin has exited", func() bool { return !programtest.Alive(plugin) })
+		waittest.Until(t, "the plugin has exited", func() bool { return !childproc.Alive(plugin) })
 	})
 	t.Run("doctor connects through the linked transports", func(t *testing.T) {
 		r := startRelay(t, install(t))

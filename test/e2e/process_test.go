@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
@@ -228,7 +229,7 @@ func (p *process) plugins() map[string]int { return p.log.plugins() }
 func (p *process) expectPluginsExit() {
 	p.t.Helper()
 	for endpoint, pid := range p.plugins() {
-		if !waittest.Within(waittest.Timeout, func() bool { return !programtest.Alive(pid) }) {
+		if !waittest.Within(waittest.Timeout, func() bool { return !childproc.Alive(pid) }) {
 			p.t.Errorf("plugin %d of %s outlives its host", pid, endpoint)
 		}
 	}

@@ -2,6 +2,8 @@
 
 package conform
 
+import "runtime"
+
 // Case tests one requirement of the protocol.
 type Case struct {
 	ID      string // "area/name", as used in reports and by --run
@@ -15,6 +17,8 @@ type Case struct {
 	// test setup, such as an injector.
 	Needs     func(info *PluginInfo) string
 	Exclusive bool // the case must not run in parallel with any other
+	// ReadsProcfs is set if the case reads /proc, which only Linux has.
+	ReadsProcfs bool
 	// Proxied is set if the case breaks the network. The plugin then connects through a proxy,
 	// if Subject.Broker is set.
 	Proxied bool
@@ -30,6 +34,26 @@ type Case struct {
 	// Subject.Create can create them. It may be nil.
 	Names func(t *Trial) []string
 	Run   func(t *Trial)
+}
+
+// skipped returns the status of a case that cannot run, and the reason. The reason is "" if the case can run.
+func (c *Case) skipped(info *PluginInfo) (status Status, reason string) {
+	if c.Applies != nil {
+		if reason := c.Applies(info); reason != "" {
+			return NotApplicable, reason
+		}
+	}
+	switch {
+	case c.ReadsProcfs && runtime.GOOS == "windows":
+		return NotApplicable, "the case reads /proc, which Windows does not have"
+	case c.ReadsProcfs && runtime.GOOS != "linux":
+		return NotRun, "needs a system with /proc; this is " + runtime.GOOS
+	case c.Needs != nil:
+		if missing := c.Needs(info); missing != "" {
+			return NotRun, "needs " + missing
+		}
+	}
+	return status, ""
 }
 
 // runsAlone reports whether c must not run in parallel with other cases.

@@ -5,6 +5,8 @@ package conform
 import (
 	"os"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 func killCases() []Case {
@@ -110,7 +112,7 @@ func casePluginExitsWithHost(t *Trial) {
 		t.Feed(nil, messages)
 	}
 	status := host.nextStatus()
-	processes := findProcesses(append([]int{status.PID}, descendants(status.PID)...)...)
+	processes := findProcesses(append([]int{status.PID}, childproc.Descendants(status.PID)...)...)
 	killed := time.Now()
 	host.kill()
 	t.expectExit(processes, killed)
@@ -166,7 +168,7 @@ func (t *Trial) expectExit(processes []*os.Process, since time.Time) {
 	for {
 		var running []int
 		for _, p := range processes {
-			if isAlive(p.Pid) {
+			if childproc.Alive(p.Pid) {
 				running = append(running, p.Pid)
 			}
 		}

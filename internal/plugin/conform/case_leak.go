@@ -3,17 +3,15 @@
 package conform
 
 import (
-	"cmp"
 	"time"
 )
 
 func leakCases() []Case {
 	return []Case{{
 		ID: "leak/subscribe-close", Section: sectionStreams,
-		Claim:     "Opening and then closing or canceling 200 subscriptions leaks no descriptors, threads, processes or memory.",
-		Fix:       "Free a subscription's connections, files, threads and buffers when its stream ends, including when it is canceled.",
-		Applies:   func(info *PluginInfo) string { return cmp.Or(ifSubscribes(info), unlessWindows(info)) },
-		Needs:     needProcfs,
+		Claim:   "Opening and then closing or canceling 200 subscriptions leaks no descriptors, threads, processes or memory.",
+		Fix:     "Free a subscription's connections, files, threads and buffers when its stream ends, including when it is canceled.",
+		Applies: ifSubscribes, ReadsProcfs: true,
 		Exclusive: true, Run: caseNoSubscriptionLeak,
 	}}
 }

@@ -33,9 +33,9 @@ func lifecycleCases() []Case {
 		},
 		{
 			ID: "setup/no-io", Section: sectionCalls,
-			Claim:   "Describe, Configure and Inspect open no sockets or files, start no processes, and each return within a second.",
-			Fix:     "Move network, file and process operations to Connect.",
-			Applies: unlessWindows, Needs: needProcfs, Run: caseNoIOBeforeConnect,
+			Claim:       "Describe, Configure and Inspect open no sockets or files, start no processes, and each return within a second.",
+			Fix:         "Move network, file and process operations to Connect.",
+			ReadsProcfs: true, Run: caseNoIOBeforeConnect,
 		},
 		{
 			ID: "setup/order", Section: sectionCalls,

@@ -79,10 +79,10 @@ func processCases() []Case {
 				if !info.Describe.GetWantsStdio() {
 					return "the plugin does not use the host's stdin and stdout"
 				}
-				return unlessWindows(info)
+				return ""
 			},
-			Needs: needProcfs,
-			Run:   caseStdioStaysBlocking,
+			ReadsProcfs: true,
+			Run:         caseStdioStaysBlocking,
 		},
 	}, parentExitCases()...)
 }
@@ -137,7 +137,7 @@ func caseNewerHostProtocol(t *Trial) {
 			continue
 		}
 		for i, want := range []struct{ value, is string }{
-			{"1", "handshake version"}, {"1", "protocol version"}, {listenNetwork, "network"}, {}, {"grpc", "RPC type"},
+			{"1", "handshake version"}, {"1", "protocol version"}, {handshake.Network(), "network"}, {}, {"grpc", "RPC type"},
 		} {
 			if i == 3 {
 				continue
@@ -146,7 +146,7 @@ func caseNewerHostProtocol(t *Trial) {
 				t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field %d (%s) must be %q", versions, strings.Join(fields, "|"), i+1, want.is, want.value)
 			}
 		}
-		if hasCertificate := len(fields) > 5 && fields[5] != ""; hasCertificate != mutualTLS { //nolint:staticcheck // the constant differs between systems
+		if hasCertificate := len(fields) > 5 && fields[5] != ""; hasCertificate != handshake.MutualTLS() {
 			t.Errorf("for a host with protocol versions %s, the plugin printed the handshake %q; field 6 (certificate) must be %s", versions, strings.Join(fields, "|"), wantedCertificate)
 		}
 		if problem := raw.socketProblem(fields[3]); problem != "" {

@@ -5,38 +5,12 @@ package conform
 import (
 	"bytes"
 	"os"
-	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
-
-// descendants returns the ids of all processes descended from pid. It returns nil on macOS.
-func descendants(pid int) []int {
-	children := childrenByParent()
-	all := slices.Clone(children[pid])
-	for i := 0; i < len(all); i++ {
-		all = append(all, children[all[i]]...)
-	}
-	return all
-}
-
-// unlessWindows is the Applies function of a case that reads /proc.
-func unlessWindows(*PluginInfo) string {
-	if runtime.GOOS == "windows" {
-		return "the case reads /proc, which Windows does not have"
-	}
-	return ""
-}
-
-// needProcfs is the Needs function of a case that reads /proc.
-func needProcfs(*PluginInfo) string {
-	if runtime.GOOS != "linux" {
-		return "a system with /proc; this is " + runtime.GOOS
-	}
-	return ""
-}
 
 // resourceUsage is a snapshot of the operating system resources of a process.
 type resourceUsage struct {
@@ -50,7 +24,7 @@ type resourceUsage struct {
 // readUsage reads the resource usage of pid from /proc. It omits descriptors that close
 // during the scan.
 func readUsage(pid int) resourceUsage {
-	usage := resourceUsage{children: descendants(pid)}
+	usage := resourceUsage{children: childproc.Descendants(pid)}
 	base := "/proc/" + strconv.Itoa(pid)
 	entries, _ := os.ReadDir(base + "/fd") // the process may have exited
 	for _, e := range entries {

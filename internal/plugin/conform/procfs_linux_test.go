@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -91,7 +92,7 @@ func TestSpawnedProcesses(t *testing.T) {
 		if !slices.Contains(all, pid) {
 			t.Errorf("the processes spawned by %d are %v, want %d among them", parent.Process.Pid, all, pid)
 		}
-		if !isAlive(pid) {
+		if !childproc.Alive(pid) {
 			t.Errorf("process %d is not alive", pid)
 		}
 	}

@@ -192,15 +192,7 @@ func (r *runner) runCase(c *Case) Result {
 		return Result{Case: c.ID, Claim: c.Claim, Section: c.Section, Status: NotRun, Reason: "the run was stopped"}
 	}
 	result := Result{Case: c.ID, Claim: c.Claim, Section: c.Section}
-	if c.Applies != nil {
-		result.Reason = c.Applies(r.info)
-		result.Status = NotApplicable
-	}
-	if result.Reason == "" && c.Needs != nil {
-		if missing := c.Needs(r.info); missing != "" {
-			result.Reason, result.Status = "needs "+missing, NotRun
-		}
-	}
+	result.Status, result.Reason = c.skipped(r.info)
 	if result.Reason == "" {
 		result = r.runTrial(c)
 	}

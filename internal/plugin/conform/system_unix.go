@@ -6,7 +6,6 @@ package conform
 
 import (
 	"bytes"
-	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,13 +14,12 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // How a plugin must listen on this system.
 const (
-	listenNetwork     = "unix"
-	mutualTLS         = false
 	wantedCertificate = `""`
 	listenClaim       = "a Unix socket in the host's directory."
 	listenFix         = "listen in PLUGIN_UNIX_SOCKET_DIR, and print 1|1|unix|<socket>|grpc|."
@@ -105,45 +103,10 @@ func (p *Process) signal(s syscall.Signal) error {
 	return syscall.Kill(-p.PID(), s)
 }
 
-// childrenByParent lists the running processes under their parents' ids.
-func childrenByParent() map[int][]int {
-	children := map[int][]int{}
-	entries, _ := os.ReadDir("/proc") // empty on systems without /proc
-	for _, e := range entries {
-		if child, err := strconv.Atoi(e.Name()); err == nil {
-			if parent, _, ok := procStat(child); ok {
-				children[parent] = append(children[parent], child)
-			}
-		}
-	}
-	return children
-}
-
-// isZombie reports whether a process has exited but has not been reaped.
-func isZombie(pid int) bool {
-	_, state, ok := procStat(pid)
-	return ok && (state == 'Z' || state == 'X')
-}
-
-// procStat returns the parent and the state of a process (proc(5), stat).
-func procStat(pid int) (parent int, state byte, ok bool) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return 0, 0, false
-	}
-	// Skip the command name, which is in parentheses and may contain any character.
-	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-	if len(fields) < 2 {
-		return 0, 0, false
-	}
-	parent, err = strconv.Atoi(string(fields[1]))
-	return parent, fields[0][0], err == nil
-}
-
 // spawnedProcesses returns the descendants of pid, including orphaned ones. It
 // recognizes orphans by the LONGSHORE_RUN_DIR in their environment.
 func spawnedProcesses(pid int) []int {
-	all := descendants(pid)
+	all := childproc.Descendants(pid)
 	runDir := runDirOf(pid)
 	if runDir == "" {
 		return all
@@ -171,10 +134,6 @@ func runDirOf(pid int) string {
 		}
 	}
 	return ""
-}
-
-func isAlive(pid int) bool {
-	return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) && !isZombie(pid)
 }
 
 // wasReset reports whether conn was reset. Getpeername fails after a reset, but not after an orderly close.

@@ -13,17 +13,12 @@ import (
 	"os"
 	"syscall"
 	"time"
-	"unsafe"
-
-	"golang.org/x/sys/windows"
 
 	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // How a plugin must listen on this system.
 const (
-	listenNetwork     = "tcp"
-	mutualTLS         = true
 	wantedCertificate = "the plugin's own"
 	listenClaim       = "a loopback port with mutual TLS."
 	listenFix         = "and build the plugin with longshore's Go SDK."
@@ -83,50 +78,8 @@ func killGroup(p *os.Process) { _ = p.Kill() }
 
 func caseIgnoresSignals(t *Trial) { t.NotApplicablef("Windows cannot send a signal to one process") }
 
-// childrenByParent lists the running processes under their parents' ids.
-func childrenByParent() map[int][]int {
-	snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = windows.CloseHandle(snapshot) }()
-	children := map[int][]int{}
-	e := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
-	for err := windows.Process32First(snapshot, &e); err == nil; err = windows.Process32Next(snapshot, &e) {
-		// An orphan keeps its parent's id, which a newer process may have taken.
-		if parent := startTime(e.ParentProcessID); parent != 0 && parent <= startTime(e.ProcessID) {
-			children[int(e.ParentProcessID)] = append(children[int(e.ParentProcessID)], int(e.ProcessID))
-		}
-	}
-	return children
-}
-
-// startTime returns when a process started, in nanoseconds, or 0 if that is unknown.
-func startTime(pid uint32) int64 {
-	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = windows.CloseHandle(process) }()
-	var created, unused windows.Filetime
-	if windows.GetProcessTimes(process, &created, &unused, &unused, &unused) != nil {
-		return 0
-	}
-	return created.Nanoseconds()
-}
-
 // spawnedProcesses returns the descendants of pid. It misses those whose parent has exited.
-func spawnedProcesses(pid int) []int { return descendants(pid) }
-
-func isAlive(pid int) bool {
-	process, err := windows.OpenProcess(windows.SYNCHRONIZE, false, uint32(pid))
-	if err != nil {
-		return false
-	}
-	defer func() { _ = windows.CloseHandle(process) }()
-	event, _ := windows.WaitForSingleObject(process, 0)
-	return event == uint32(windows.WAIT_TIMEOUT)
-}
+func spawnedProcesses(pid int) []int { return childproc.Descendants(pid) }
 
 // wasReset reports whether conn was reset. An empty write fails after a reset, but not after an orderly close.
 func wasReset(conn net.Conn) bool {

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 func TestChildIsFoundUntilItExits(t *testing.T) {
@@ -18,12 +20,12 @@ func TestChildIsFoundUntilItExits(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid := cmd.Process.Pid
-	if got := descendants(os.Getpid()); !slices.Contains(got, pid) || !isAlive(pid) {
-		t.Errorf("got the descendants %v and alive %v, want %d and true", got, isAlive(pid), pid)
+	if got := childproc.Descendants(os.Getpid()); !slices.Contains(got, pid) || !childproc.Alive(pid) {
+		t.Errorf("got the descendants %v and alive %v, want %d and true", got, childproc.Alive(pid), pid)
 	}
 	child := findProcesses(pid)
 	killAll(child)
-	if err := cmd.Wait(); err == nil || isAlive(child[0].Pid) {
-		t.Errorf("got %v and alive %v after a kill, want an error and false", err, isAlive(pid))
+	if err := cmd.Wait(); err == nil || childproc.Alive(child[0].Pid) {
+		t.Errorf("got %v and alive %v after a kill, want an error and false", err, childproc.Alive(pid))
 	}
 }

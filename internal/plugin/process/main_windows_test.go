@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // envEvents holds the handle of a host process's pipe for events.
@@ -42,7 +42,7 @@ func eventsPipe() *os.File {
 	return os.NewFile(uintptr(handle), "events")
 }
 
-func alive(pid int) bool { return programtest.Alive(pid) }
+func alive(pid int) bool { return childproc.Alive(pid) }
 
 // suspend stops every thread of a process.
 func suspend(t *testing.T, pid int) {

@@ -34,10 +34,6 @@ const (
 )
 
 const (
-	// mutualTLS is off, because the runner accepts only a socket in a directory that is private to this user.
-	// TLS would cost a quarter of the throughput and 20 ms per startup.
-	mutualTLS = false
-
 	addressFix = "make the plugin create its socket in PLUGIN_UNIX_SOCKET_DIR"
 	runDirFix  = "set XDG_RUNTIME_DIR or TMPDIR to a writable directory with a short path"
 )
@@ -46,7 +42,7 @@ const (
 func listenEnv() []string { return nil }
 
 func (h handshakeLine) checkNetwork() *startProblem {
-	if h.network == "unix" {
+	if h.network == handshake.Network() {
 		return nil
 	}
 	return &startProblem{reason: fmt.Sprintf("the plugin listens on %s, not on a unix socket in its private directory", h.network), fix: addressFix}

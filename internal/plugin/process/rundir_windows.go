@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// mutualTLS keeps other users out, because on Windows go-plugin listens on a loopback port.
-	mutualTLS = true
-
 	addressFix = "on Windows, use a plugin that is built with longshore's Go SDK"
 	runDirFix  = "set TMP to a writable directory"
 )
@@ -25,7 +22,7 @@ const (
 func listenEnv() []string { return []string{"PLUGIN_MIN_PORT=0", "PLUGIN_MAX_PORT=0"} }
 
 func (h handshakeLine) checkNetwork() *startProblem {
-	if h.network == "tcp" && h.certificate != "" {
+	if h.network == handshake.Network() && h.certificate != "" {
 		return nil
 	}
 	return &startProblem{reason: "the plugin does not listen on TCP with mutual TLS", fix: addressFix}

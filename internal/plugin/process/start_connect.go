@@ -32,7 +32,7 @@ func newClient(r *procRunner, startTimeout time.Duration) *plugin.Client {
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
 		RunnerFunc:       r.runnerFunc,
 		SkipHostEnv:      true,
-		AutoMTLS:         mutualTLS,
+		AutoMTLS:         handshake.MutualTLS(),
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: r.dir.path},
 		// spawnedBackend.start enforces the real timeout, so this one must expire
 		// later.

@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -264,7 +265,7 @@ func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
 func awaitExit(t *testing.T, pidFile string) {
 	t.Helper()
 	pid := programtest.AwaitPID(t, pidFile)
-	waittest.Until(t, "the process has exited", func() bool { return !programtest.Alive(pid) })
+	waittest.Until(t, "the process has exited", func() bool { return !childproc.Alive(pid) })
 }
 
 func TestFind(t *testing.T) {

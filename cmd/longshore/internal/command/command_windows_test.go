@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -117,7 +118,7 @@ func workerPID(t *testing.T, p *Pool, payload string) string {
 
 func awaitExit(t *testing.T, pid int) {
 	t.Helper()
-	waittest.Until(t, "the process has exited", func() bool { return !programtest.Alive(pid) })
+	waittest.Until(t, "the process has exited", func() bool { return !childproc.Alive(pid) })
 }
 
 func TestLargeBinaryPayloadIsUnchanged(t *testing.T) {
