@@ -29,6 +29,18 @@ func TestDrainEndsWhenTheInputIsIdle(t *testing.T) {
 	}
 }
 
+func TestLineThatEndsWithTheInputDuringADrainIsUndecodable(t *testing.T) {
+	t.Parallel()
+	b := open(t, settings.Settings{})
+	s := b.subscribe("k")
+	s.(pluginapi.Drainer).Drain()
+	b.feed("[k] amount=1234\n[k] amount=12")
+	ds, _ := b.receiveToEOF(s)
+	if len(ds) != 2 || ds[0].Undecodable != nil || ds[1].Undecodable == nil || string(ds[1].Message.Payload) != "[k] amount=12" {
+		t.Errorf("got %+v, want one message and the undecodable rest", ds)
+	}
+}
+
 // Loopback keeps a subscription open after the end of the input, but not during a drain.
 func TestDrainEndsAfterTheQueuedLoopbackMessages(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})

@@ -36,9 +36,10 @@ type lineScanner struct {
 // rawLine is an unparsed line and its number, counted from 1. For a line over the
 // limit, text is nil and oversize is its length.
 type rawLine struct {
-	number   uint64
-	text     []byte
-	oversize int64
+	number       uint64
+	text         []byte
+	oversize     int64
+	unterminated bool // the input ended before a newline
 }
 
 // next returns the next buffered line, without its newline. It reports false if it
@@ -64,7 +65,7 @@ func (l *lineScanner) next() (rawLine, bool) {
 // cutLine returns the current line, given its end offset and the start offset of the following line.
 func (l *lineScanner) cutLine(end, next int) rawLine {
 	l.number++
-	r := rawLine{number: l.number, text: l.buf[l.start:end:end]}
+	r := rawLine{number: l.number, text: l.buf[l.start:end:end], unterminated: end == next}
 	if l.skipped > 0 || len(r.text) > l.limit {
 		r.text, r.oversize = nil, l.skipped+int64(end-l.start)
 		l.skipped = 0

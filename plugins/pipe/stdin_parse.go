@@ -37,6 +37,10 @@ func (sr *stdinReader) parse(raw rawLine) parsedLine {
 	switch {
 	case raw.oversize > 0:
 		d.Undecodable = tooLarge(raw.oversize)
+	case raw.unterminated && sr.readInDrain: // the signal has probably killed the writer in the middle of this line
+		d.Message.Payload = raw.text
+		d.Undecodable = fault.Permanent(core.FaultInvalid,
+			"the input ended without a newline during shutdown, so the line may be cut off; check it, and send it again")
 	case sr.text.isDamaged(raw.text):
 		d.Message.Payload = raw.text
 		d.Undecodable = fault.Permanent(core.FaultInvalid, "it is not valid UTF-16, and has U+FFFD in place of the invalid bytes; send UTF-8")

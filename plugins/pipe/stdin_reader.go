@@ -56,7 +56,9 @@ type stdinReader struct {
 	reading  bool
 	draining bool
 
-	decoder envelope.Decoder // used only by the reader goroutine
+	// Only the reader goroutine uses these fields.
+	decoder     envelope.Decoder
+	readInDrain bool // the latest read returned during a drain
 
 	mu            sync.Mutex
 	wake          chan struct{}   // wakes the reader when there is credit, or at shutdown
@@ -153,7 +155,7 @@ func (sr *stdinReader) fill() error {
 func (sr *stdinReader) setReading(on bool) {
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
-	sr.reading = on
+	sr.reading, sr.readInDrain = on, sr.draining
 	sr.watchIdle()
 }
 
