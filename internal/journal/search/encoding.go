@@ -23,17 +23,24 @@ import (
 const frameBytes = 5
 
 // payloadText returns a text payload in UTF-8, and any other payload unchanged. The result binary is true
-// if some of the payload is not text.
+// if some of the payload is not text, or if its charset is a guess.
 func payloadText(m *core.Message) (text []byte, binary bool) {
 	data := m.Payload
 	if len(data) > frameBytes && data[0] == 0 && json.Valid(data[frameBytes:]) {
 		data = data[frameBytes:]
 	}
 	text, err := charset.Decode(data, likelyContentType(m, data))
-	if err != nil || !isText(text) {
-		return data, true
+	switch {
+	case err == nil && isText(text):
+		return text, hasBinaryEventData(text)
+	case isText(data): // the label is wrong or unknown
+		return data, hasBinaryEventData(data)
+	case !hasControls(data):
+		return fromWindows1252(data), true
+	case len(text) > 0 && isText(text): // UTF-16 with invalid bytes
+		return text, true
 	}
-	return text, hasBinaryEventData(text)
+	return data, true
 }
 
 // likelyContentType returns the content type in which to read data, the payload of m. It guesses UTF-16
@@ -61,13 +68,15 @@ func hasBinaryEventData(text []byte) bool {
 	return bytes.Contains(text, []byte(`"data_base64"`)) && json.Unmarshal(text, &event) == nil && !isText(event.Data)
 }
 
-func isText(data []byte) bool {
+func isText(data []byte) bool { return !hasControls(data) && utf8.Valid(data) }
+
+func hasControls(data []byte) bool {
 	for _, c := range data {
 		if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
-			return false
+			return true
 		}
 	}
-	return utf8.Valid(data)
+	return false
 }
 
 // escapings decode the encodings that escape only some characters. Each returns other data unchanged.

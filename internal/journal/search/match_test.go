@@ -146,7 +146,11 @@ func TestTextIsFoundInItsEncodingsOrThePayloadIsReported(t *testing.T) {
 		{"no payload", "", "", absent},
 		{"gzip", "\x1f\x8b\x08\x00", "", binary},
 		{"a CloudEvent with gzip", `{"data_base64":"` + encode("\x1f\x8b\x08\x00") + `"}`, "", binary},
-		{"undeclared Latin-1", "J\xfcrg&Co@example.com", "", binary},
+		{"undeclared Latin-1", "J\xfcrg&Co@example.com", "", found},
+		{"Latin-1 under Java's name", "J\xfcrg&Co@example.com", "text/plain; charset=ISO8859_1", found},
+		{"UTF-16 with U+FFFD", "\xff\xfe\xfd\xffJ\x00\xfc\x00" + strings.Join(strings.Split("rg&Co@example.com", ""), "\x00") + "\x00", "", found},
+		{"other text in undeclared Latin-1", "K\xf6ln", "", binary},
+		{"other UTF-8 under an unknown label", "Łódź", "text/plain; charset=utf8mb4", absent},
 		{"an unknown charset", "\x83\x65", "text/plain; charset=ibm500", binary},
 	} {
 		m := matchIn(ByText(text), core.Message{Payload: []byte(c.payload), Headers: core.Headers{{Name: "content-type", Value: []byte(c.contentType)}}})

@@ -29,7 +29,7 @@ var errUTF32 = errors.New("the text is in UTF-32; convert it to UTF-8")
 // contentType declares another charset. contentType may be empty.
 //
 // Bytes that are invalid in the charset are an error. The library replaces them with U+FFFD, so that
-// character is accepted only in UTF-8.
+// character is accepted only in UTF-8. The text with those replacements is returned beside the error.
 func Decode(data []byte, contentType string) ([]byte, error) {
 	label := labelOf(contentType)
 	if meansUTF8(label) || bytes.HasPrefix(data, []byte(utf8Mark)) {
@@ -108,7 +108,7 @@ func convert(data []byte, label string) ([]byte, error) {
 	}
 	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.NewDecoder()), data)
 	if err != nil || bytes.ContainsRune(text, utf8.RuneError) {
-		return nil, fmt.Errorf("the text is not valid %s; have its producer send UTF-8, or declare the right charset in the content type", strings.ToUpper(label))
+		return text, fmt.Errorf("the text is not valid %s; have its producer send UTF-8, or declare the right charset in the content type", strings.ToUpper(label))
 	}
 	return text, nil
 }
