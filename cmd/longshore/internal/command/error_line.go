@@ -15,8 +15,11 @@ import (
 // a log record or a header.
 const maxLineBytes = 256
 
-// phpFatalStatus is PHP's exit status after a fatal error.
-const phpFatalStatus = 255
+// The exit statuses after an uncaught error.
+const (
+	uncaughtStatus = 1 // of Python and Ruby
+	phpFatalStatus = 255
+)
 
 // stackTrace describes how a language reports an uncaught error.
 type stackTrace struct {
@@ -41,7 +44,7 @@ var stackTraces = []stackTrace{
 		errorLine: regexp.MustCompile(`(?m)^(?:Exception in thread ".*?" )?((?:[\w$]+\.)+[\w$]*(?:Exception|Error)\b.*)`),
 	},
 	// Ruby
-	{errorLine: regexp.MustCompile(`(?m)^(\S.*:\d+:in .*': .+)`), useFirst: true},
+	{errorLine: regexp.MustCompile(`(?m)^(\S.*:\d+:in .*': .+ \([\w:]+\))\r?$`), useFirst: true},
 	// Many others put indented frames below the error. Node may add the error's fields in braces.
 	{
 		lastLine:  regexp.MustCompile(`^(\s+(at|from|\.\.\.) |}$|Node\.js v\d)`),
@@ -60,12 +63,12 @@ var (
 
 // errorLine returns at most maxLineBytes of the line that says why a command failed. That is the first
 // line of a stack trace's error, or else the last non-blank line of the output.
-func errorLine(output []byte) string {
+func errorLine(status int, output []byte) string {
 	output = bytes.TrimRightFunc(output, unicode.IsSpace)
 	last := output[bytes.LastIndexByte(output, '\n')+1:]
 	output = groupMargin.ReplaceAll(output, nil)
 	for _, trace := range stackTraces {
-		if line := trace.find(output, last); line != nil {
+		if line := trace.find(status, output, last); line != nil {
 			return string(bytes.ToValidUTF8(line[:min(len(line), maxLineBytes)], nil))
 		}
 	}
@@ -73,7 +76,10 @@ func errorLine(output []byte) string {
 }
 
 // find returns the trace's error, or nil if the output has no such trace.
-func (t stackTrace) find(output, lastLine []byte) []byte {
+func (t stackTrace) find(status int, output, lastLine []byte) []byte {
+	if t.lastLine == nil && status != uncaughtStatus { // the command has only logged an error that it handled
+		return nil
+	}
 	if t.lastLine != nil && !t.lastLine.Match(lastLine) {
 		return nil
 	}

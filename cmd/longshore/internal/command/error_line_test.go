@@ -64,6 +64,7 @@ main.main()
 		"card declined",
 	},
 	"a line after a trace": {"Error: first try\n    at charge (a.js:1:1)\ngiving up\n", "giving up"},
+	"a Ruby warning":       {"a.rb:7:in `load': warning: already initialized constant X\ngiving up\n", "giving up"},
 	"JSON":                 {"{\n  \"error\": 1\n}\n", "}"},
 	"nothing":              {" \n", ""},
 	"long error":           {"Error: " + strings.Repeat("x", 300) + "\n    at a.js:1:1", "Error: " + strings.Repeat("x", 249)},
@@ -71,8 +72,16 @@ main.main()
 
 func TestErrorIsTheLineThatNamesIt(t *testing.T) {
 	for name, tt := range errorOutputs {
-		if got := errorLine([]byte(tt.stderr)); got != tt.want {
+		if got := errorLine(1, []byte(tt.stderr)); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestHandledExceptionIsNotTheErrorOfALaterExit(t *testing.T) {
+	for _, language := range []string{"Python", "Ruby"} {
+		if got := errorLine(70, []byte(errorOutputs[language].stderr+"no address\n")); got != "no address" {
+			t.Errorf("%s: got %q, want the last line", language, got)
 		}
 	}
 }
@@ -136,7 +145,7 @@ func FuzzErrorLine(f *testing.F) {
 		f.Add([]byte(tt.stderr))
 	}
 	f.Fuzz(func(t *testing.T, stderr []byte) {
-		if got := errorLine(stderr); len(got) > maxLineBytes || strings.Contains(got, "\n") || !utf8.ValidString(got) {
+		if got := errorLine(1, stderr); len(got) > maxLineBytes || strings.Contains(got, "\n") || !utf8.ValidString(got) {
 			t.Errorf("got %q, want one short line of text", got)
 		}
 		end := printableEnd(errorOutput(phpFatalStatus, stderr, stderr[len(stderr)/2:]))

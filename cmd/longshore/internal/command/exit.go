@@ -83,7 +83,7 @@ func (c *Command) exitError(state *os.ProcessState, timedOut bool, stdout, stder
 		return fmt.Errorf("wait for command %s: %w", c.Path, err)
 	}
 	output := errorOutput(state.ExitCode(), stdout, stderr)
-	e := &ExitError{Command: c.Path, Status: state.ExitCode(), Stderr: errorLine(output)}
+	e := &ExitError{Command: c.Path, Status: state.ExitCode(), Stderr: errorLine(state.ExitCode(), output)}
 	if end := printableEnd(output); end != e.Stderr {
 		e.Output = end
 	}
