@@ -44,6 +44,11 @@ func queueFullFault(name, peer string, messages int, bytes int64) *core.Fault {
 		"%s: the send queue of peer %s is full (%d messages, %d bytes)", fault.PublishTo(name), peer, messages, bytes)
 }
 
+func peerAwayFault(name, address string) *core.Fault {
+	return fault.Transient(core.FaultUnavailable, "publish again, or raise peer_wait if requesters take longer to reconnect",
+		"%s: the requester has not connected to %s since startup", fault.PublishTo(name), address)
+}
+
 func peerGoneFault(name, address string) *core.Fault {
 	f := fault.Permanent(core.FaultNotFound, "%s: the requester disconnected from %s", fault.PublishTo(name), address)
 	f.Diagnostics = []core.Diagnostic{{Fix: "raise the requester's timeout, or reply sooner"}}

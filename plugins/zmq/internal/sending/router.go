@@ -30,15 +30,22 @@ type Router struct {
 	mu         sync.Mutex
 	peers      map[string]*peering.Peer
 	identities map[*peering.Peer]string
-	closed     bool
-	lost       uint64 // replies that were queued but not fully written
-	unlogged   uint64 // lost replies that have not been logged yet
-	lastLog    time.Time
+	// Until reconnectedBy, the requesters of an earlier run may still be reconnecting. seen holds those that have.
+	reconnectedBy time.Time
+	seen          map[string]bool
+	closed        bool
+	lost          uint64 // replies that were queued but not fully written
+	unlogged      uint64 // lost replies that have not been logged yet
+	lastLog       time.Time
 }
 
 // NewRouter returns a Router without peers.
 func NewRouter(c Config) *Router {
-	return &Router{config: c.withDefaults(), peers: make(map[string]*peering.Peer), identities: make(map[*peering.Peer]string)}
+	c = c.withDefaults()
+	return &Router{
+		config: c, peers: make(map[string]*peering.Peer), identities: make(map[*peering.Peer]string),
+		reconnectedBy: time.Now().Add(c.PeerWait), seen: make(map[string]bool),
+	}
 }
 
 // delimiter is the empty frame that REQ peers expect before a reply (RFC 28).
@@ -74,6 +81,9 @@ func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 		return nil, &IdentityError{Identity: identity, Peer: p.Remote, Holder: former.Remote}
 	}
 	r.peers[string(identity)], r.identities[p] = p, string(identity)
+	if time.Now().Before(r.reconnectedBy) {
+		r.seen[string(identity)] = true
+	}
 	r.mu.Unlock()
 	if former != nil {
 		former.Close(errReplaced)
@@ -142,15 +152,18 @@ func (r *Router) Lost() uint64 {
 //
 // The ticket is confirmed as soon as the reply is queued, so that a requester that does
 // not read cannot block the responder. It is refused with FaultNotFound if the peer is
-// gone, or with a transient FaultExhausted if the queue is full. Both faults name
-// m.Name, the reply address.
+// gone, or with a transient FaultExhausted if the queue is full. For Config.PeerWait after the
+// Router is created, an unknown peer gets a transient FaultUnavailable. All faults name m.Name, the reply address.
 func (r *Router) Publish(identity, envelope []byte, m *core.Message, t sendqueue.Ticket) {
 	r.mu.Lock()
 	p, isClosed := r.peers[string(identity)], r.closed
+	mayReconnect := p == nil && !r.seen[string(identity)] && time.Now().Before(r.reconnectedBy)
 	r.mu.Unlock()
 	switch {
 	case isClosed:
 		refuse(t, closedFault(m.Name))
+	case mayReconnect:
+		refuse(t, peerAwayFault(m.Name, r.config.Address()))
 	case p == nil:
 		refuse(t, peerGoneFault(m.Name, r.config.Address()))
 	case p.Out.HasRoom() && r.push(p, envelope, m):

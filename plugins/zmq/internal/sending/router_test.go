@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-zeromq/zmq4"
 
@@ -95,7 +96,8 @@ func TestRouterByIdentity(t *testing.T) {
 		t.Errorf("%d confirmed", n)
 	}
 
-	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(2))
+	r.reconnectBy(time.Now().Add(time.Hour))
+	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(5))
 	named.close()
 	waittest.Until(t, "the peer is detached", func() bool {
 		r.Router.mu.Lock()
@@ -103,6 +105,11 @@ func TestRouterByIdentity(t *testing.T) {
 		return len(r.peers) == 1
 	})
 	r.Publish([]byte("worker"), nil, text("zmq-reply:776f", "x"), got.ticket(3))
+	if x := got.one(t, 5); x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultUnavailable || !x.Fault.Transient {
+		t.Errorf("a requester that may yet reconnect: %v", x)
+	}
+	r.reconnectBy(time.Now())
+	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(2))
 	for i, name := range map[int]string{2: "zmq-reply:6e6f", 3: "zmq-reply:776f"} {
 		x := got.one(t, i)
 		if x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultNotFound || x.Fault.Transient ||
@@ -219,4 +226,10 @@ func TestRouterPublishCopiesThePayload(t *testing.T) {
 		clear(m.Payload)
 		p.expect(t, strings.Repeat("x", size))
 	}
+}
+
+func (r *Router) reconnectBy(at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reconnectedBy = at
 }
