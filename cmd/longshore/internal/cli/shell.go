@@ -175,8 +175,7 @@ the service's subscription options. JSON lines have name, headers and payload.
 
 With a group or --consume, it takes one message at a time. It reads ahead, which is
 much faster, only if the output is a regular file, there is no --count, and the
-source has acks and no delivery limit. Unprinted messages return to the group,
-on some brokers only after their ack timeout.
+source returns unprinted messages to the group at once, without a delivery limit.
 
 ` + targetHelp,
 		Example: `  longshore sub service.yaml out shipped --option replay=true

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
-var errCannotReadAhead = errors.New("reading ahead could lose messages")
+var errCannotReadAhead = errors.New("reading ahead could lose or reorder messages")
 
 // Reader is the receiving side of Client.Subscribe.
 type Reader struct {
@@ -39,9 +39,11 @@ func (c *Client) sharesMessages() bool {
 	return c.target.Mode == Consume || c.target.choosesGroup(c.tools) || c.target.Options["group"] != nil
 }
 
-// checkReadAhead refuses a source that could discard the messages that are unacked at shutdown.
+// checkReadAhead refuses a source that could discard the messages that are unacked at shutdown, or let newer ones overtake them.
 func checkReadAhead(source core.Capabilities) error {
-	if source.Ack == core.AckNone || source.Unsettled == core.UnsettledLost || source.MaxDeliveries > 0 {
+	mayDiscard := source.Ack == core.AckNone || source.Unsettled == core.UnsettledLost || source.MaxDeliveries > 0
+	returnsLate := source.Unsettled == core.UnsettledOnTimeout && !source.Refunds
+	if mayDiscard || returnsLate {
 		return errCannotReadAhead
 	}
 	return nil

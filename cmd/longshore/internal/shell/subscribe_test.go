@@ -17,7 +17,7 @@ func TestSubReadsOneMessageAtATimeIfReadingAheadCouldLoseSome(t *testing.T) {
 	limited := hosttest.CountingQueue()
 	limited.MaxDeliveries = 3
 	limited.Reject = core.RejectDeadLetters
-	for name, source := range map[string]core.Capabilities{"no acks": hosttest.Stream(), "a delivery limit": limited} {
+	for name, source := range map[string]core.Capabilities{"no acks": hosttest.Stream(), "a delivery limit": limited, "late returns": hosttest.NATS()} {
 		t.Run(name, func(t *testing.T) {
 			broker := hosttest.NewBroker()
 			c := &Client{
