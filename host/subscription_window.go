@@ -26,7 +26,7 @@ import (
 // of held keys takes. In all, it covers at most 200 ms of work.
 //
 // If that is fewer than 32 messages, the window reads up to 32 more ahead, so that fetches and acks go in batches. It
-// then covers at most 300 ms of work. While one of those is queued for every worker, an ack waits up to 200 ms.
+// then covers at most 300 ms of work. While it is full, and one of those is queued for every worker, an ack waits up to 200 ms.
 // Neither applies to batch handlers, to handlers that take over 75 ms on average, or under a rate limit. Nor do they
 // if the source has no acks, locks keys, has an ack timeout under 5 s, or returns unacked messages only when
 // their ack timeout ends.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -24,6 +25,9 @@ func newOrdinaryFixture(t *testing.T, caps core.Capabilities, change ...func(*se
 	t.Cleanup(func() { time.Sleep(time.Minute) })
 	return b
 }
+
+// ordinaryWindow is the window of that fixture.
+const ordinaryWindow = 31
 
 // backlog returns a message of 10 ms, and then n that take a second.
 func backlog(n int, headers ...string) []frame.Delivery {
@@ -97,11 +101,11 @@ func TestFastAndSlowHandlersGetNoReserve(t *testing.T) {
 
 func TestAcksWaitWhileTheWorkersHaveMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newOrdinaryFixture(t, kindA)
-		b.p.deliver(slices.Repeat([]frame.Delivery{message("10ms")}, 10)...)
-		time.Sleep(8 * ordinaryCall)
-		b.expectUnsettled("with two messages left", 10)
-		time.Sleep(ordinaryCall)
+		b := newOrdinaryFixture(t, kindA, func(s *setup) { s.o.Workers = 2 })
+		b.p.deliver(slices.Repeat([]frame.Delivery{message("10ms")}, 35)...) // fills the window
+		time.Sleep(15 * ordinaryCall)
+		b.expectUnsettled("with five messages left", 35)
+		time.Sleep(2 * ordinaryCall)
 		b.expectUnsettled("as the last message starts", 1)
 	})
 }
@@ -109,31 +113,41 @@ func TestAcksWaitWhileTheWorkersHaveMessages(t *testing.T) {
 func TestAckWaitsFor200Milliseconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newOrdinaryFixture(t, kindA)
-		b.p.deliver(backlog(9)...)
+		b.p.deliver(backlog(ordinaryWindow - 1)...)
 		time.Sleep(ordinaryCall + 199*time.Millisecond)
-		b.expectUnsettled("after 199 ms", 10)
+		b.expectUnsettled("after 199 ms", ordinaryWindow)
 		time.Sleep(time.Millisecond)
-		b.expectUnsettled("after 200 ms", 9)
+		b.expectUnsettled("after 200 ms", ordinaryWindow-1)
+	})
+}
+
+// The broker may have a lower limit, such as RabbitMQ's prefetch, and send nothing until it gets an ack.
+func TestAckDoesNotWaitUnlessTheSourceFillsTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newOrdinaryFixture(t, kindA)
+		b.p.deliver(backlog(19)...)
+		time.Sleep(ordinaryCall + monitor.LingerTime)
+		b.expectUnsettled("after the first message", 19)
 	})
 }
 
 func TestAckOfARedeliveredMessageDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newOrdinaryFixture(t, kindA)
-		messages := backlog(9)
+		messages := backlog(ordinaryWindow - 1)
 		messages[0].Attempt = 2
 		b.p.deliver(messages...)
-		time.Sleep(ordinaryCall)
-		b.expectUnsettled("after the first message", 9)
+		time.Sleep(ordinaryCall + monitor.LingerTime)
+		b.expectUnsettled("after the first message", ordinaryWindow-1)
 	})
 }
 
 func TestIdleWorkerSendsTheWaitingAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newOrdinaryFixture(t, kindA, func(s *setup) { s.o.Workers, s.o.KeyHeader = 2, "key" })
-		b.p.deliver(backlog(9, "key", "hot")...)
+		b.p.deliver(backlog(ordinaryWindow-1, "key", "hot")...)
 		time.Sleep(ordinaryCall)
-		b.expectUnsettled("after the first message", 9)
+		b.expectUnsettled("after the first message", ordinaryWindow-1)
 	})
 }
 
@@ -147,13 +161,13 @@ func TestWaitingAcksAreSentWhenTheSourceNeedsThem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newOrdinaryFixture(t, kindA)
-				messages := backlog(9)
+				messages := backlog(ordinaryWindow - 1)
 				messages[0].Scope = "moving"
 				b.p.deliver(messages...)
 				time.Sleep(ordinaryCall)
-				b.expectUnsettled("after the first message", 10)
+				b.expectUnsettled("after the first message", ordinaryWindow)
 				event(b)
-				b.expectUnsettled("afterwards", 9)
+				b.expectUnsettled("afterwards", ordinaryWindow-1)
 			})
 		})
 	}

@@ -107,7 +107,14 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 // ackCanWait reports whether v is an ack that may wait for maxAckDelay. A crash repeats such a message, and may
 // count an attempt. The acks of redelivered messages do not wait, so that repeated crashes count only one.
 func (i *Item) ackCanWait(v *frame.VerdictRun) bool {
-	return v.Kind == core.VerdictAck && !v.WantResult && !i.redelivered && !i.Leaving() && i.conn.sink.AckCanWait()
+	return v.Kind == core.VerdictAck && !v.WantResult && !i.redelivered && !i.Leaving() && i.conn.fillsWindow() && i.conn.sink.AckCanWait()
+}
+
+// fillsWindow reports whether the plugin has used nearly all of its credit. Otherwise a lower limit at
+// the broker may be holding back messages until it gets the acks.
+func (c *conn) fillsWindow() bool {
+	w := &c.window
+	return w.used.Messages+c.out.verdicts >= w.size-w.size/8
 }
 
 func (c *conn) delayAck(r frame.VerdictRun) {
