@@ -52,7 +52,8 @@ func (s *servedSubscription) lossFindings(profiles []core.Capabilities) (found [
 		f.Option = option
 		f.Message = fmt.Sprintf("a failed message would be acked and then wait up to %v in memory, so a crash would lose it", longest)
 		f.Fix = chooseLine(journalLine, localLine, lossyLine)
-		if s.rules().redirectsRetries() { // which contradicts LocalRetries
+		// Redirected retries contradict LocalRetries, and unacked messages could make the source drop new ones.
+		if s.rules().redirectsRetries() || s.declared.DropsOverflow {
 			f.Fix = chooseLine(journalLine, lossyLine)
 		}
 		found = append(found, f)

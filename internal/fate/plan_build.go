@@ -235,7 +235,7 @@ func (pl *planner) retryAfter(wait time.Duration) {
 		pl.publish(TargetRetry, 0, c.Held)
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
-	case c.Full, p.Lossless && !c.Journal && pl.ackMode != core.AckNone:
+	case c.Full, p.Lossless && !c.Journal && !c.Crowded && pl.ackMode != core.AckNone:
 		if age, ok := pl.waitBeforePublish(wait); ok {
 			pl.publish(TargetRetry, 0, age)
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -273,6 +274,36 @@ func TestRequestedDelayWithoutAJournalKeepsTheMessageUnacked(t *testing.T) {
 		}
 		if early := copies[0].PublishedAt.Sub(verdicts[0].At); early > 0 {
 			t.Errorf("the message was acked %v before its copy was published", early)
+		}
+	})
+}
+
+func TestRequestedDelaysWithoutAJournalDoNotBlockASourceThatDropsItsOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 2000 // more than a window holds
+		var delayed, handled atomic.Int64
+		q, s := mqttQueues(), rig.NewLosslessService()
+		in := rig.Attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			if m.Attempt() == 1 {
+				delayed.Add(1)
+				return host.RetryAfter(time.Minute, nil)
+			}
+			handled.Add(1)
+			return nil
+		}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+		s.Serve(t)
+		for range messages {
+			q.Put("orders", "order")
+		}
+		time.Sleep(time.Second)
+		if got := delayed.Load(); got != messages {
+			t.Errorf("read %d of %d messages during the delay", got, messages)
+		}
+		time.Sleep(2 * time.Minute)
+		s.ShutDown(t)
+		if got := handled.Load(); got != messages {
+			t.Errorf("handled %d of %d messages", got, messages)
 		}
 	})
 }

@@ -168,7 +168,7 @@ func (p planner) describeCase() {
 	}
 	// fate.BuildPlan knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
-	d.Held, d.Floor, d.Full = 0, 0, false
+	d.Held, d.Floor, d.Full, d.Crowded = 0, 0, false, false
 	if !p.fromPlugin() {
 		d.Retry = fate.Route{} // the message came from the journal, so a retry is a requeue there
 	}
@@ -177,10 +177,25 @@ func (p planner) describeCase() {
 	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held = time.Since(p.item.Received)
+		d.Crowded = p.e.o.DropsOverflow && !d.Journal && p.isCrowded()
 	}
 	if d.fate.Action == fate.Retry {
 		d.Floor = p.e.history.minDelay(&p.Delivery, &d.Case)
 	}
+}
+
+// isCrowded reports whether a source would stop delivering if many more messages stayed unacked.
+func (p planner) isCrowded() bool {
+	const maxWaiting = 16 // some MQTT brokers allow only 20 messages in flight
+	p.e.Lock.Lock()
+	defer p.e.Lock.Unlock()
+	waiting := 0
+	for _, s := range p.e.active {
+		if s.waiter.detached {
+			waiting++
+		}
+	}
+	return waiting >= maxWaiting || p.caps.Ack == core.AckCumulative
 }
 
 // chooseSteps calls fate.BuildPlan. It calls it again after computing a copy's destination, or if there is no
