@@ -24,6 +24,7 @@ type socket struct {
 	t       *testing.T
 	queues  *rig.Queues
 	journal host.Journal // nil for none
+	drops   bool         // the source drops its overflow
 	orders  *host.Subscription
 	sent    []string
 
@@ -36,7 +37,7 @@ func newSocket(t *testing.T) *socket { return &socket{t: t, journal: rig.OpenSQL
 // start runs a host with the default options. A message counts as handled once work has returned nil for it.
 func (s *socket) start(work func(context.Context, string) error, rules ...host.Rule) {
 	s.queues = rig.NewQueues()
-	s.queues.Source, s.queues.Drains = hosttest.Stream(), true
+	s.queues.Source, s.queues.Drains, s.queues.Publishing.Drops = hosttest.Stream(), true, s.drops
 	if s.journal != nil {
 		s.Service = rig.NewLosslessService(host.WithJournal(s.journal))
 	} else {
@@ -73,12 +74,17 @@ func (s *socket) stop() (time.Duration, error) {
 	return s.StopTook(began), err
 }
 
-// expectAllAfterRestart checks that each key's messages have been handled once, in order.
 func (s *socket) expectAllAfterRestart(rules ...host.Rule) {
 	s.t.Helper()
 	s.start(taking(0), rules...)
 	time.Sleep(time.Minute)
 	s.ShutDown(s.t)
+	s.expectAllInOrder()
+}
+
+// expectAllInOrder checks that each key's messages have been handled once, in order.
+func (s *socket) expectAllInOrder() {
+	s.t.Helper()
 	byKey := func(a, b string) int { return int(a[0]) - int(b[0]) }
 	got, want := slices.SortedStableFunc(slices.Values(s.handled), byKey), slices.SortedStableFunc(slices.Values(s.sent), byKey)
 	if !slices.Equal(got, want) {
@@ -159,6 +165,56 @@ func TestShutdownStoresACancelledMessageAheadOfItsKeysLaterOnes(t *testing.T) {
 	}
 }
 
+func TestBacklogOfAShutdownRunsBeforeNewMessages(t *testing.T) {
+	all := orderings()
+	all["one worker"] = nil
+	for name, rules := range all {
+		for _, drops := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, "/drops its overflow: ", drops), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newSocket(t)
+					s.drops = drops
+					// The later shutdowns interrupt the backlog of the first.
+					for _, n := range []int{300, 30, 30} {
+						s.start(taking(300*time.Millisecond), rules...)
+						s.send(n, "abc")
+						time.Sleep(5 * time.Second)
+						if _, err := s.stop(); err != nil {
+							t.Fatal(err)
+						}
+					}
+					s.start(taking(300*time.Millisecond), rules...)
+					s.orders.Pause()
+					s.send(30, "abc")
+					time.Sleep(time.Minute)
+					s.orders.Resume()
+					time.Sleep(3 * time.Minute)
+					s.ShutDown(t)
+					s.expectAllInOrder()
+				})
+			})
+		}
+	}
+}
+
+func TestOverdueRetriesDelayNewMessagesOnlyBrieflyAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSocket(t)
+		s.drops = true
+		s.start(func(context.Context, string) error { return host.RetryAfter(time.Minute, nil) })
+		s.send(100, "a")
+		s.ShutDown(t)
+		time.Sleep(time.Hour)
+		s.start(taking(300 * time.Millisecond))
+		s.send(1, "b")
+		time.Sleep(3 * time.Second)
+		s.ShutDown(t)
+		if i := slices.Index(s.handled, "b100"); i != 7 {
+			t.Errorf("%d retries ran before the new message, want the 7 that start in two seconds", i)
+		}
+	})
+}
+
 func TestShutdownStoresSnoozedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, rules := newSocket(t), orderings()["KeepOrder"]
@@ -181,6 +237,25 @@ func TestShutdownStoresThePausedBacklogWithoutRunningIt(t *testing.T) {
 		if took, err := s.stop(); err != nil || took > time.Second || len(s.handled) > 0 {
 			t.Errorf("shutdown took %v, handled %d messages and returned %v", took, len(s.handled), err)
 		}
+		s.expectAllAfterRestart()
+	})
+}
+
+func TestShutdownAfterAFatalFailureStoresTheBacklogWithoutRunningIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, errBroken := newSocket(t), errors.New("broken")
+		s.start(func(_ context.Context, m string) error {
+			time.Sleep(time.Second)
+			if m == "a0" {
+				return errBroken
+			}
+			return nil
+		}, host.OnError(host.Is(errBroken), host.FailFast))
+		s.send(200, "a")
+		if err := <-s.Done; !errors.Is(err, errBroken) || len(s.handled) > 1 { // one may start before the shutdown does
+			t.Errorf("handled %d more messages, and returned %v", len(s.handled), err)
+		}
+		s.sent = s.sent[1:]
 		s.expectAllAfterRestart()
 	})
 }

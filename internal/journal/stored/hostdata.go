@@ -22,9 +22,11 @@ type HostData struct {
 	Publishes Publishes
 	// KeyWhenDue is the ordering key of a delayed message, which must not hold that key until it is due.
 	KeyWhenDue string
+	// Backlog means that a shutdown stored the message, which should run before those that arrive after the restart.
+	Backlog bool
 }
 
-// Encode returns a stored format: two varints, followed by length-prefixed fields. Add new fields at
+// Encode returns a stored format: two varints, followed by length-prefixed fields and a flag. Add new fields at
 // the end, where earlier releases ignore them.
 func (d *HostData) Encode() []byte {
 	var undecodable string
@@ -40,14 +42,18 @@ func (d *HostData) Encode() []byte {
 	for _, field := range [...]string{d.Scope, d.Span, undecodable} {
 		b = protowire.AppendString(b, field)
 	}
-	if d.Publishes.Empty() && d.KeyWhenDue == "" {
+	if d.Publishes.Empty() && d.KeyWhenDue == "" && !d.Backlog {
 		return b
 	}
 	// A release that cannot read the publishes ignores them, and runs the handler again.
 	b = protowire.AppendBytes(b, d.Publishes.encoded)
 	b = protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
 	b = protowire.AppendString(b, d.KeyWhenDue)
-	return protowire.AppendBytes(b, d.Publishes.waits)
+	b = protowire.AppendBytes(b, d.Publishes.waits)
+	if d.Backlog {
+		b = protowire.AppendVarint(b, 1)
+	}
+	return b
 }
 
 func appendTime(b []byte, t time.Time) []byte {
@@ -69,9 +75,10 @@ func DecodeHostData(b []byte) HostData {
 	encoded := r.field()
 	delaysFrom := wireReader{rest: r.field()}
 	d.KeyWhenDue = string(r.field())
-	if len(encoded) > 0 {
-		d.Publishes = Publishes{encoded, delaysFrom.time(), r.field()}
+	if waits := r.field(); len(encoded) > 0 {
+		d.Publishes = Publishes{encoded, delaysFrom.time(), waits}
 	}
+	d.Backlog = r.number() != 0
 	return d
 }
 

@@ -76,6 +76,7 @@ type Dispatcher struct {
 
 	handlerWait handlerWait
 	rescuer     rescuer
+	catchUp     catchUp
 	sender      sender
 
 	paused  bool
@@ -327,6 +328,9 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			j.extra = &jobExtra{keyErr: in.keys[i].err}
 		default:
 			j.key = keyFor(&in.queue, in.keys[i].name)
+		}
+		if j.isBacklog() {
+			in.catchUp.found, in.catchUp.progress = true, time.Now()
 		}
 		rescues = rescues || in.executor.NeedsRescue(item)
 		item.Independent = in.isUnordered(j) || j.hasLockedKey()

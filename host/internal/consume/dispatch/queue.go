@@ -111,6 +111,8 @@ type queue struct {
 	// newUntil extends the turn of new arrivals after a slow retry, such as one that crashes its worker's process.
 	// Counting messages alone would give such retries nearly all the time.
 	newUntil time.Time
+	// catchingUp holds back the new arrivals that a shutdown would store; see Dispatcher.CatchUp.
+	catchingUp bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
 	// yields, if set, reports whether a due retry lets all new arrivals go first.
@@ -141,7 +143,13 @@ func (q *queue) ready() bool {
 }
 
 // hasArrival reports whether the oldest new job may start.
-func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.first().lookup.Done() }
+func (q *queue) hasArrival() bool {
+	if q.arrived.len() == 0 {
+		return false
+	}
+	j := q.arrived.first()
+	return j.lookup.Done() && (!q.catchingUp || j.item.Returns())
+}
 
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {

@@ -195,8 +195,18 @@ func (c *Consumer) redeemQueued() {
 	c.dispatcher.Sweep(func(item *stream.Item) { c.executor.Redeem(item) })
 }
 
-// Grant gives credit to the current stream and all later ones.
-func (c *Consumer) Grant() { c.locked(c.source.Grant) }
+// Grant gives credit to the current stream and all later ones. Call it after local.Feeder.Load.
+func (c *Consumer) Grant() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dispatcher.CatchUp(c.hasDueRetries)
+	c.source.Grant()
+}
+
+func (c *Consumer) hasDueRetries() bool {
+	due := c.o.Local.Stats().NextDue
+	return !due.IsZero() && !due.After(time.Now())
+}
 
 // Pause withdraws the credit and starts no more handlers. Queued deliveries stay.
 func (c *Consumer) Pause() { c.locked(func() { c.dispatcher.SetPaused(true) }) }

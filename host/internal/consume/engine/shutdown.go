@@ -31,15 +31,15 @@ func (c *Consumer) StopIntake() {
 	if c.executor.Phase() != settlement.Running {
 		return
 	}
-	// A paused subscription must not run its backlog, so it can only store it.
-	paused := c.dispatcher.Held().Has(dispatch.Credit)
-	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain()
+	// The backlog must not run during a pause, after a fatal failure, or ahead of the backlog of an earlier shutdown.
+	storesOnly := c.dispatcher.Held().Has(dispatch.Credit) || c.executor.HasFailed() || c.dispatcher.CatchingUp()
+	drains := c.o.Drains && (!storesOnly || c.executor.CanStore()) && c.source.Drain()
 	if !drains {
 		c.source.Stop()
 	}
 	c.source.HandOverAll()
 	c.dispatcher.Enter(settlement.Draining)
-	if drains && paused {
+	if drains && storesOnly {
 		c.dispatcher.RescueAll()
 	}
 }

@@ -133,18 +133,19 @@ type Executor struct {
 	// Dispatcher must be set before the first delivery.
 	Dispatcher Dispatcher
 
-	o        Options
-	rules    fate.Rules
-	log      logger
-	history  history
-	calls    callLog
-	attempts recent[[]dlq.Attempt] // the attempt history by message ID, for stored dead letters
-	ids      dedupIDs
-	pool     sync.Pool
-	failed   sync.Once
-	phase    atomic.Uint32   // a Phase; written with the lock held
-	running  context.Context // ends when shutdown begins
-	stop     context.CancelFunc
+	o         Options
+	rules     fate.Rules
+	log       logger
+	history   history
+	calls     callLog
+	attempts  recent[[]dlq.Attempt] // the attempt history by message ID, for stored dead letters
+	ids       dedupIDs
+	pool      sync.Pool
+	failed    sync.Once
+	hasFailed atomic.Bool
+	phase     atomic.Uint32   // a Phase; written with the lock held
+	running   context.Context // ends when shutdown begins
+	stop      context.CancelFunc
 
 	// Guarded by the lock.
 	active     []*Settlement // the settlements that have begun and not finished
@@ -227,8 +228,12 @@ func (e *Executor) haltAfter(id uint64) {
 	e.Dispatcher.Halt()
 }
 
+// HasFailed reports whether a plan has stopped the host.
+func (e *Executor) HasFailed() bool { return e.hasFailed.Load() }
+
 // fail reports that a plan stops the host.
 func (e *Executor) fail(err error) {
+	e.hasFailed.Store(true)
 	if e.o.Failed != nil {
 		e.failed.Do(func() { e.o.Failed(err) })
 	}

@@ -158,7 +158,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 		transfer{s}.renew()
 		return false
 	}
-	past := &stream.Past{Due: due}
+	past := &stream.Past{Due: due, Backlog: s.e.Phase() != Running && !s.item.Returns()}
 	switch {
 	case s.caps.Counts == core.CountNone:
 		past.Attempts = s.Delivery.Attempt.Copies

@@ -32,6 +32,8 @@ type Local struct {
 	LeasedUntil func() time.Time
 	// Recovered means that the replica that last claimed the entry has crashed.
 	Recovered bool
+	// Backlog means that a shutdown stored the entry with Past.Backlog, and that it has not run since.
+	Backlog bool
 	// JustAdded means that the entry was claimed as it was stored; see Past.Claim.
 	JustAdded bool
 	// Probe means that an earlier entry had to wait again for the same destination, and none has succeeded since.
@@ -75,6 +77,8 @@ type Past struct {
 	// Claim means that a new entry must be stored claimed, because Publishes have already had their turn in
 	// the publish window.
 	Claim bool
+	// Backlog means that shutdown is about to store a delivery that the source would not redeliver.
+	Backlog bool
 	// OverQuota means that a full quota has refused one of Publishes.
 	OverQuota bool
 }

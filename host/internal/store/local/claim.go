@@ -189,11 +189,10 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGr
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = now
 		q.bytes += int64(e.Message.Size())
+		*l = restore(e)
 		l.LeasedUntil, l.Recovered, l.JustAdded = leasedUntil, e.Recovered, added
-		l.Delivery, l.Past = restore(e)
 		g.noteClaim(e, l)
 		l.Done = func() { q.settle(e, l, g) }
-		l.ID = e.ID
 		if e.OrderKey != "" && q.keepOrder {
 			l.Follower = lines[e.OrderKey] != nil
 			if !l.Follower {

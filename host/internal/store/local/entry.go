@@ -30,7 +30,7 @@ func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Durat
 func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 	data := stored.HostData{
 		PublishedAt: d.PublishedAt, Identity: d.Identity, Position: d.Position, Carry: d.Carry, Scope: d.Scope, Undecodable: d.Undecodable,
-		FirstFailure: past.FirstFailure, Span: past.Span, Publishes: past.Publishes,
+		FirstFailure: past.FirstFailure, Span: past.Span, Publishes: past.Publishes, Backlog: past.Backlog,
 	}
 	e.Attempts, e.History, e.State = past.Attempts, past.History, data.Encode()
 	e.Awaits = past.Awaits
@@ -40,11 +40,12 @@ func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 }
 
 // restore rebuilds the delivery that NewEntry stored.
-func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
+func restore(e *localretry.Entry) stream.Local {
 	data := stored.DecodeHostData(e.State)
 	d := frame.Delivery{
 		Message: e.Message, Attempt: uint32(min(e.Attempts, math.MaxUint32-1)) + 1,
 		PublishedAt: data.PublishedAt, Identity: data.Identity, Position: data.Position, Carry: data.Carry, Scope: data.Scope, Undecodable: data.Undecodable,
 	}
-	return d, &stream.Past{Attempts: e.Attempts, History: e.History, FirstFailure: data.FirstFailure, Span: data.Span, Publishes: data.Publishes}
+	past := &stream.Past{Attempts: e.Attempts, History: e.History, FirstFailure: data.FirstFailure, Span: data.Span, Publishes: data.Publishes}
+	return stream.Local{ID: e.ID, Delivery: d, Past: past, Backlog: data.Backlog}
 }

@@ -29,8 +29,8 @@ func TestStateKeepsItsStoredFormat(t *testing.T) {
 	if got := string(NewEntry(&d, past, "", 0).State); got != storedState {
 		t.Errorf("state = %q, want %q", got, storedState)
 	}
-	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x00\x00\x05later")})
-	if diff := cmp.Diff([]any{d, past}, []any{gotDelivery, gotPast}, withPublishes); diff != "" {
+	got := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x00\x00\x05later")})
+	if diff := cmp.Diff([]any{d, past}, []any{got.Delivery, got.Past}, withPublishes); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -39,10 +39,10 @@ func FuzzState(f *testing.F) {
 	f.Add([]byte(storedState))
 	f.Add([]byte("\xff"))
 	f.Fuzz(func(t *testing.T, state []byte) {
-		d, past := restore(&localretry.Entry{State: state})
-		e := NewEntry(&d, past, "", 0)
-		again, pastAgain := restore(&e)
-		if diff := cmp.Diff([]any{d, past}, []any{again, pastAgain}, withPublishes); diff != "" {
+		first := restore(&localretry.Entry{State: state})
+		e := NewEntry(&first.Delivery, first.Past, "", 0)
+		again := restore(&e)
+		if diff := cmp.Diff([]any{first.Delivery, first.Past}, []any{again.Delivery, again.Past}, withPublishes); diff != "" {
 			t.Error(diff)
 		}
 	})
