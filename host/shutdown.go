@@ -34,6 +34,9 @@ func (r *run) stop(cause error) error {
 	r.durable.Stop(ctx)
 	for _, s := range r.subs {
 		s.endedBeforeShutdown.Store(s.stream.ReachedEnd())
+		if cause != nil && s.endpoint.config.plugin.Stdio != nil {
+			s.consumer.SkipDrain() // a failed pipeline is run again, so stored lines would be duplicates
+		}
 		s.consumer.StopIntake()
 	}
 	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx)) })

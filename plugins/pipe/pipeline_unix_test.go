@@ -193,6 +193,35 @@ func numberedLine(b []byte, i int) []byte {
 }
 
 // The input is larger than the memory limit. Every line arrives, in order.
+func TestFailedPipelineStoresNoLinesThatItsRerunWouldRepeat(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := fmt.Sprintf(`
+journal: {path: %[1]s/journal.db}
+endpoints:
+  pipe: {transport: pipe, stdio: true, settings: {plain_input: true, plain_output: true}}
+subscriptions:
+  - from: pipe
+    name: lines
+    exec: {command: [sh, -c, "test -e %[1]s/fixed || exit 3; cat"], on_exit: {3: fail_fast}}
+    forward: {to: pipe, name: out}
+`, dir)
+	input := strings.Repeat("line\n", 50)
+	var output strings.Builder
+	for _, status := range []int{6, 0} {
+		s := newStage(t, file)
+		s.Stdin, s.Stdout = strings.NewReader(input), &output
+		s.begin()
+		s.expectExit(status)
+		if err := os.WriteFile(filepath.Join(dir, "fixed"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if output.String() != input {
+		t.Errorf("got %d lines, want 50", strings.Count(output.String(), "\n"))
+	}
+}
+
 func TestLongInputPassesInBoundedMemory(t *testing.T) {
 	const lines, limit = 150_000, 100 // limit is the memory limit, in MiB
 	inR, inW := pipes(t)

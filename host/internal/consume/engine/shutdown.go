@@ -23,6 +23,9 @@ const (
 	lateEndTimeout = 200 * time.Millisecond
 )
 
+// SkipDrain turns off Options.Drains.
+func (c *Consumer) SkipDrain() { c.locked(func() { c.o.Drains = false }) }
+
 // StopIntake asks the plugin for no more deliveries, except those that the source would lose. Unstarted and
 // waiting deliveries are left to the broker, unless that would lose them or a handover needs them.
 func (c *Consumer) StopIntake() {
