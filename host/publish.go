@@ -52,7 +52,8 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 //
 // A transport that has lost its broker may wait for the reconnect. With a journal, a handler whose source
 // drops messages when it is full, as MQTT and ZeroMQ can, does not wait: once the connection has been down
-// for a second, Publish with the handler's context fails at once with ErrEndpointDown.
+// for a second, Publish with the handler's context fails at once with ErrEndpointDown. A call that was already
+// waiting fails with a transient [core.Fault], and its message may still be sent.
 //
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -79,13 +81,25 @@ func (op *publishOp) complete(receipt Receipt, err error) {
 // wait waits for a synchronous publish. reusable reports whether op can return to the
 // pool.
 func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Receipt, err error, reusable bool) {
-	select {
-	case <-op.wake:
-		return op.receipt, op.err, true
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-timeout:
-		err = &timeoutError{op.timeout}
+	var checkLink <-chan time.Time
+	if ctx.Value(cannotWaitKey{}) != nil {
+		ticker := time.NewTicker(fate.OverflowPatience / 4)
+		defer ticker.Stop()
+		checkLink = ticker.C
+	}
+	for err == nil {
+		select {
+		case <-op.wake:
+			return op.receipt, op.err, true
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-timeout:
+			err = &timeoutError{op.timeout}
+		case <-checkLink:
+			if op.dest.isDownTooLong() {
+				err = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "the connection is down"}
+			}
+		}
 	}
 	sent := !op.dest.endpoint.window.Cancel(&op.entry)
 	op.mu.Lock()

@@ -183,16 +183,20 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 // Its publishes fail instead, so that the journal takes over.
 type cannotWaitKey struct{}
 
+// isDownTooLong reports whether such a handler must stop waiting for the destination.
+func (d *boundDestination) isDownTooLong() bool {
+	wait := d.endpoint.window.WaitFor(d.to.Name, false)
+	return wait.Down && time.Since(wait.Since) >= fate.OverflowPatience
+}
+
 // submit reserves capacity and passes the message to the publish window. If it returns false and
 // a nil error, the window refused the message and op.err is the reason.
 func (p *publisher) submit(ctx context.Context, dest *boundDestination, out *frame.Outgoing, op *publishOp, expired <-chan time.Time) (sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, notSentError(dest.to, err)
 	}
-	if ctx.Value(cannotWaitKey{}) != nil {
-		if wait := dest.endpoint.window.WaitFor(dest.to.Name, false); wait.Down && time.Since(wait.Since) >= fate.OverflowPatience {
-			return false, notSentError(dest.to, ErrEndpointDown)
-		}
+	if ctx.Value(cannotWaitKey{}) != nil && dest.isDownTooLong() {
+		return false, notSentError(dest.to, ErrEndpointDown)
 	}
 	caps, err := dest.validateAndGetCaps(ctx, out, op.timeout)
 	if err != nil {

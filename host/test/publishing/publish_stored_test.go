@@ -536,6 +536,44 @@ func TestOnlyAHandlerThatCannotWaitIsToldAtOnceThatALinkIsDown(t *testing.T) {
 	})
 }
 
+// linkConn hands out the function that reports the state of its link.
+type linkConn struct {
+	pluginapi.Conn
+	report chan func(pluginapi.LinkState)
+}
+
+func (c linkConn) ReportLink(report func(pluginapi.LinkState)) { c.report <- report }
+
+func TestHandlerThatCannotWaitGivesUpAPublishThatIsInFlightWhenTheLinkIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Hour) // let the withheld receipt arrive
+		in, out, reporter := rig.NewQueues(), rig.NewQueues(), make(chan func(pluginapi.LinkState), 1)
+		in.Source, out.LinkStates = hosttest.Stream(), true
+		out.SilentUntil = map[string]time.Time{"shipped": time.Now().Add(time.Minute)}
+		out.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return linkConn{c, reporter} }
+		s := rig.NewLosslessService(host.WithJournal(rig.OpenSQLite(t)))
+		shipped := host.To[[]byte](s.Host, rig.Attach(s.Host, "out", out).To("shipped"))
+		results := make(chan error, 10)
+		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
+			_, err := shipped.Publish(ctx, m.Value)
+			results <- err
+			return err
+		}, host.MaxAttempts(1))
+		s.Serve(t)
+		in.Put("orders", "a", "b")
+		synctest.Wait()
+		(<-reporter)(pluginapi.LinkState{Reason: "connection lost"})
+		time.Sleep(2 * time.Second)
+		if got := s.Health().Waiting; got != 2 {
+			t.Fatalf("%d messages wait in the journal, want 2", got)
+		}
+		if e, ok := errors.AsType[*host.PublishError](<-results); !ok || !e.MaybeSent || errors.Is(e, host.ErrEndpointDown) {
+			t.Errorf("got %v, want an error that says that the message may have been sent", e)
+		}
+		s.Abort()
+	})
+}
+
 func TestHandlerThatBuffersTooManyPublishesFailsInsteadOfWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, true)
