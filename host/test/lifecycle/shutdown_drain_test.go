@@ -24,7 +24,6 @@ type socket struct {
 	t       *testing.T
 	queues  *rig.Queues
 	journal host.Journal // nil for none
-	drops   bool         // the source drops its overflow
 	orders  *host.Subscription
 	sent    []string
 
@@ -37,7 +36,7 @@ func newSocket(t *testing.T) *socket { return &socket{t: t, journal: rig.OpenSQL
 // start runs a host with the default options. A message counts as handled once work has returned nil for it.
 func (s *socket) start(work func(context.Context, string) error, rules ...host.Rule) {
 	s.queues = rig.NewQueues()
-	s.queues.Source, s.queues.Drains, s.queues.Publishing.Drops = hosttest.Stream(), true, s.drops
+	s.queues.Source, s.queues.Drains = hosttest.Stream(), true
 	if s.journal != nil {
 		s.Service = rig.NewLosslessService(host.WithJournal(s.journal))
 	} else {
@@ -165,42 +164,92 @@ func TestShutdownStoresACancelledMessageAheadOfItsKeysLaterOnes(t *testing.T) {
 	}
 }
 
+// storeBacklog leaves n messages in the journal, as a shutdown does.
+func (s *socket) storeBacklog(n int) {
+	s.start(taking(0))
+	s.orders.Pause()
+	synctest.Wait()
+	s.send(n, "a")
+	s.ShutDown(s.t)
+}
+
 func TestBacklogOfAShutdownRunsBeforeNewMessages(t *testing.T) {
-	all := orderings()
-	all["one worker"] = nil
-	for name, rules := range all {
-		for _, drops := range []bool{true, false} {
-			t.Run(fmt.Sprint(name, "/drops its overflow: ", drops), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					s := newSocket(t)
-					s.drops = drops
-					// The later shutdowns interrupt the backlog of the first.
-					for _, n := range []int{300, 30, 30} {
-						s.start(taking(300*time.Millisecond), rules...)
-						s.send(n, "abc")
-						time.Sleep(5 * time.Second)
-						if _, err := s.stop(); err != nil {
-							t.Fatal(err)
-						}
-					}
+	for name, rules := range map[string][]host.Rule{
+		"one worker": nil, "by key": {host.ByKey(), host.AllowReordering()}, "KeepOrder": orderings()["KeepOrder"],
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSocket(t)
+				for _, n := range []int{300, 30, 30} { // the later shutdowns interrupt the backlog of the first
 					s.start(taking(300*time.Millisecond), rules...)
-					s.orders.Pause()
-					s.send(30, "abc")
-					time.Sleep(time.Minute)
-					s.orders.Resume()
-					time.Sleep(3 * time.Minute)
+					s.send(n, "abc")
+					time.Sleep(5 * time.Second)
 					s.ShutDown(t)
-					s.expectAllInOrder()
-				})
+				}
+				s.start(taking(300*time.Millisecond), rules...)
+				s.orders.Pause()
+				s.send(30, "abc")
+				time.Sleep(time.Minute)
+				s.orders.Resume()
+				time.Sleep(3 * time.Minute)
+				s.ShutDown(t)
+				s.expectAllInOrder()
 			})
-		}
+		})
 	}
+}
+
+func TestBacklogThatCannotFinishDoesNotHoldUpNewMessages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		work  func() error
+		rules []host.Rule
+	}{
+		"snoozed":      {func() error { return host.Snooze(time.Second, nil) }, nil},
+		"open circuit": {func() error { return errors.New("bad") }, []host.Rule{host.CircuitBreaker(host.Circuit{})}},
+		"a slow key":   {func() error { return taking(time.Second)(context.Background(), "") }, orderings()["AllowReordering"]},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSocket(t)
+				s.storeBacklog(100)
+				s.start(func(_ context.Context, m string) error {
+					if m == "b100" {
+						return nil
+					}
+					return tt.work()
+				}, tt.rules...)
+				s.send(1, "b")
+				time.Sleep(10 * time.Second)
+				s.ShutDown(t)
+				if !slices.Contains(s.handled, "b100") {
+					t.Error("the new message has not run")
+				}
+			})
+		})
+	}
+}
+
+func TestShutdownRunsNewMessagesAheadOfTheBacklogIfItCannotStoreThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSocket(t)
+		disk := rig.FullDiskJournal{Journal: rig.OpenSQLite(t), Full: new(rig.Blocker)}
+		s.journal = disk
+		s.storeBacklog(300)
+		s.start(taking(100 * time.Millisecond))
+		s.send(50, "b")
+		time.Sleep(time.Second)
+		disk.Full.Store(true)
+		time.Sleep(5 * time.Second)
+		_, err := s.stop()
+		if got := len(slices.DeleteFunc(s.handled, func(m string) bool { return m[0] == 'a' })); got != 50 {
+			t.Errorf("handled %d of 50 new messages, and returned %v", got, err)
+		}
+	})
 }
 
 func TestOverdueRetriesDelayNewMessagesOnlyBrieflyAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSocket(t)
-		s.drops = true
 		s.start(func(context.Context, string) error { return host.RetryAfter(time.Minute, nil) })
 		s.send(100, "a")
 		s.ShutDown(t)

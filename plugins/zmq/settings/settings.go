@@ -66,7 +66,7 @@ type Settings struct {
 	// applies to queue messages, requests, and fan-out messages on an endpoint that
 	// connects. Default 5 s. The maximum is 10 s, which is how long the host waits for
 	// receipts at shutdown.
-	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected."`
+	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected. After startup, an rpc responder waits as long for requesters to reconnect before it drops their replies."`
 	// Linger is how long shutdown waits for peers to disconnect, and to send replies and messages
 	// that have no peer yet. Default 1 s. A receiver waits that long for a silent sender, and at least 200 ms.
 	//

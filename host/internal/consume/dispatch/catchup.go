@@ -3,15 +3,16 @@
 package dispatch
 
 import (
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
-// Shutdown stores the backlog of a source that redelivers nothing. After the restart, a subscription catches up: new
-// messages wait until that backlog has started, so that old values do not overwrite newer ones. They wait
-// in the buffers that held the backlog before.
+// Shutdown stores the backlog of a source that redelivers nothing. After the restart, a subscription with one worker
+// catches up: new messages wait until that backlog has started, so that old values do not overwrite newer ones.
+// They would have waited as long without the restart, so the source's buffers have room for them.
+//
+// Several workers do not catch up, because the backlog of one key would keep the others idle.
 
 const (
 	// catchUpPatience is how long new messages wait while no message of the backlog arrives. Older retries may
@@ -28,11 +29,9 @@ type catchUp struct {
 	alarm    clock.Alarm
 }
 
-// CatchUp begins the wait, if the subscription has an order to keep. hasDue reports whether the journal has
-// unclaimed entries that are due.
+// CatchUp begins the wait. hasDue reports whether the journal has unclaimed entries that are due.
 func (d *Dispatcher) CatchUp(hasDue func() bool) {
-	hasOrder := d.c.Workers == 1 || d.c.Key != nil || d.c.KeyHeader != ""
-	if !hasOrder || d.c.KeepOrder || !hasDue() { // KeepOrder stores new messages behind the backlog instead
+	if d.c.Workers > 1 || d.c.KeepOrder || !hasDue() { // KeepOrder stores new messages behind the backlog instead
 		return
 	}
 	c := &d.catchUp
@@ -47,12 +46,14 @@ func (d *Dispatcher) CatchingUp() bool { return d.queue.catchingUp && d.catchUp.
 func (d *Dispatcher) checkCatchUp() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c, due, now := &d.catchUp, &d.queue.due, time.Now()
-	queued := slices.ContainsFunc(due.items[due.head:], job.isBacklog)
-	if queued || d.Held().Has(Credit) { // a pause delays the backlog and new messages alike
+	c, now := &d.catchUp, time.Now()
+	waits := d.paused && !d.moving // a pause returns the backlog to the journal, and delays new messages anyway
+	d.queue.each(func(j job) { waits = waits || j.isBacklog() })
+	if waits {
 		c.progress = now
 	}
-	if d.running() && (queued || c.hasDue()) && now.Sub(c.progress) < catchUpPatience {
+	mayContinue := d.running() && d.breaker.state == CircuitClosed // an open circuit needs new messages as probes
+	if mayContinue && (waits || c.hasDue()) && now.Sub(c.progress) < catchUpPatience {
 		d.executor.Clock.Set(&c.alarm, now.Add(catchUpPoll))
 		return
 	}
@@ -61,4 +62,4 @@ func (d *Dispatcher) checkCatchUp() {
 }
 
 // isBacklog reports whether a shutdown stored the job, and it has not run since.
-func (j job) isBacklog() bool { return j.item.Local != nil && j.item.Local.Backlog }
+func (j job) isBacklog() bool { return j.item.Local != nil && j.item.Local.Backlog && !j.wasSeen() }

@@ -34,17 +34,23 @@ func (c *Consumer) StopIntake() {
 	if c.executor.Phase() != settlement.Running {
 		return
 	}
-	// The backlog must not run during a pause, after a fatal failure, or ahead of the backlog of an earlier shutdown.
-	storesOnly := c.dispatcher.Held().Has(dispatch.Credit) || c.executor.HasFailed() || c.dispatcher.CatchingUp()
-	drains := c.o.Drains && (!storesOnly || c.executor.CanStore()) && c.source.Drain()
+	// A paused subscription must not run its backlog, so it can only store it.
+	paused := c.dispatcher.Held().Has(dispatch.Credit)
+	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain()
 	if !drains {
 		c.source.Stop()
 	}
 	c.source.HandOverAll()
 	c.dispatcher.Enter(settlement.Draining)
-	if drains && storesOnly {
+	if drains && paused || c.o.Drains && c.prefersStoring() {
 		c.dispatcher.RescueAll()
 	}
+}
+
+// prefersStoring reports whether the backlog should go to the journal without running. It would run after a
+// fatal failure, or ahead of the backlog of an earlier shutdown. Either is better than losing it.
+func (c *Consumer) prefersStoring() bool {
+	return (c.executor.HasFailed() || c.dispatcher.CatchingUp()) && c.o.Local.Works()
 }
 
 // Drain stops intake and waits for handlers, their settlements and the end of the

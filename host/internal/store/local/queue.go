@@ -145,6 +145,16 @@ func (q *Queue) Retries() localretry.Stats {
 	return s
 }
 
+// Works reports whether the journal's latest write succeeded. It is false if q is nil.
+func (q *Queue) Works() bool {
+	if q == nil {
+		return false
+	}
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	return q.f.health.Err() == nil
+}
+
 // HeldBack reports whether due entries wait because of the memory budget. q may be nil.
 func (q *Queue) HeldBack() bool { return q != nil && q.memory.HeldBack() }
 
