@@ -184,8 +184,8 @@ func withHeaders(base, added core.Headers, contentType string) core.Headers {
 type cannotWaitKey struct{}
 
 // isDownTooLong reports whether such a handler must stop waiting for the destination.
-func (d *boundDestination) isDownTooLong() bool {
-	wait := d.endpoint.window.WaitFor(d.to.Name, false)
+func (dest *boundDestination) isDownTooLong() bool {
+	wait := dest.endpoint.window.WaitFor(dest.to.Name, false)
 	return wait.Down && time.Since(wait.Since) >= fate.OverflowPatience
 }
 
