@@ -75,7 +75,8 @@ func DecodeHostData(b []byte) HostData {
 	encoded := r.field()
 	delaysFrom := wireReader{rest: r.field()}
 	d.KeyWhenDue = string(r.field())
-	if waits := r.field(); len(encoded) > 0 {
+	waits := r.field()
+	if len(encoded) > 0 {
 		d.Publishes = Publishes{encoded, delaysFrom.time(), waits}
 	}
 	d.Backlog = r.number() != 0
