@@ -181,7 +181,6 @@ func (e *explainer) decide(result namedOutcome, class attemptClass) (Case, Plan,
 	c := Case{
 		Source: *e.source, Retry: *e.retry, Dead: *e.dead, Attempt: class.attempt,
 		Outcome: result.outcome, Spent: result.lastAttempt || class.timeUp, Journal: e.declared.Journal,
-		Crowded: e.declared.DropsOverflow,
 	}
 	if result.outcome.Kind != core.OutcomeRetry || fateOf(e.policy, &c).Action == GiveUp {
 		class.minDelay = 0 // drop the minimum delay, which applies only to retries that request no delay

@@ -216,6 +216,7 @@ func (pl *planner) retryAfter(wait time.Duration) {
 	source, to := &c.Source, &c.Retry
 	sourceCounts, hasRetryRoute := source.Counts == core.CountNative, to.State != RouteNone
 	preferRequeue := !pl.voidedPermanently && (!hasRetryRoute || whyNackFails(p, source, true, wait) == "")
+	keepsUnacked := p.Lossless && !c.Journal && pl.ackMode != core.AckNone
 	switch {
 	case preferRequeue && source.Requeue != core.RequeueNone:
 		pl.requeueLater(wait)
@@ -235,7 +236,10 @@ func (pl *planner) retryAfter(wait time.Duration) {
 		pl.publish(TargetRetry, 0, c.Held)
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
-	case c.Full, p.Lossless && !c.Journal && !c.Crowded && pl.ackMode != core.AckNone:
+	case keepsUnacked && c.Crowded: // waiting would lose new messages, and an early ack would risk this one
+		pl.logDelayIgnored()
+		pl.publish(TargetRetry, 0, c.Held)
+	case c.Full, keepsUnacked:
 		if age, ok := pl.waitBeforePublish(wait); ok {
 			pl.publish(TargetRetry, 0, age)
 		}

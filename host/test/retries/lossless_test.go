@@ -300,6 +300,9 @@ func TestRequestedDelaysWithoutAJournalDoNotBlockASourceThatDropsItsOverflow(t *
 		if got := delayed.Load(); got != messages {
 			t.Errorf("read %d of %d messages during the delay", got, messages)
 		}
+		if got := handled.Load(); got != messages-256 {
+			t.Errorf("retried %d messages at once, want all but 256", got)
+		}
 		time.Sleep(2 * time.Minute)
 		s.ShutDown(t)
 		if got := handled.Load(); got != messages {

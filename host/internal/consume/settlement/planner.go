@@ -186,7 +186,7 @@ func (p planner) describeCase() {
 
 // isCrowded reports whether a source would stop delivering if many more messages stayed unacked.
 func (p planner) isCrowded() bool {
-	const maxWaiting = 4 // some MQTT brokers allow only 20 messages in flight, for all subscriptions together
+	const maxWaiting = 256 // a quarter of MQTT's default receive_maximum, which a connection's subscriptions share
 	p.e.Lock.Lock()
 	defer p.e.Lock.Unlock()
 	waiting := 0
