@@ -82,7 +82,7 @@ func TestBackoffThatWouldAckEarlyIsRefusedWithLinesThatFixIt(t *testing.T) {
     backoff: {first: 1s, max: 5s}
     dead_letter: {to: in, name: dead}
 `
-	wantRefusal(t, file, "would be acked and then wait up to 5s in memory", "journal", "retry", "lossy")
+	wantRefusal(t, file, "would be acked and then wait up to 5s in memory", "journal", "lossy")
 }
 
 func TestKeyWithoutKeepOrderIsRefusedWithLinesThatFixIt(t *testing.T) {

@@ -89,14 +89,6 @@ func URI(path, query string) string {
 	return (&url.URL{Scheme: "file", Path: path, RawQuery: query}).String()
 }
 
-// TrimDrive removes the drive from an absolute Windows path, so that its colon is not taken for that of a URL.
-func TrimDrive(path string) string {
-	if volume := filepath.VolumeName(path); filepath.IsAbs(path) && strings.HasSuffix(volume, ":") {
-		return path[len(volume):]
-	}
-	return path
-}
-
 // CheckName returns an error if this system reserves a file name, or a character in it.
 // The error's text starts with a verb, and the caller adds the name.
 func CheckName(name string) error { return checkName(name) }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 var (
@@ -29,7 +29,7 @@ const escapingAdvice = "in the user name, password and parameters, write @ as %4
 // MayHoldPassword reports whether s could be a part of a connection string with a password,
 // however malformed. Errors must not quote such a string.
 func MayHoldPassword(s string) bool {
-	return strings.Contains(s, "@") && strings.Contains(osfile.TrimDrive(s), ":") || setsPassword(s)
+	return strings.Contains(s, "@") && strings.Contains(redact.TrimDrive(s), ":") || setsPassword(s)
 }
 
 // setsPassword reports whether s contains a setting such as password=.

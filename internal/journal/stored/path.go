@@ -6,7 +6,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/longshore-go/longshore/internal/base/osfile"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 // AddressWarning and AddressFix describe an existing journal whose name is an address.
@@ -28,7 +28,7 @@ var (
 
 // IsAddress reports whether path looks like a database address.
 func IsAddress(path string) bool {
-	return anyURL.MatchString(osfile.TrimDrive(path)) || settings.MatchString(path) && !fileName.MatchString(path)
+	return anyURL.MatchString(redact.TrimDrive(path)) || settings.MatchString(path) && !fileName.MatchString(path)
 }
 
 // IsMistakenPath reports whether path looks like a database address, and no file has that name.
