@@ -94,11 +94,14 @@ func (s *subscription) endDeliveries(f *pb.Fault) {
 	if !s.behavior.NoEnded {
 		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Ended{Ended: &pb.Ended{Fault: f}}})
 	}
+	if s.behavior.SendsAfterStop { // make one up, because the queue may be empty until the host half-closes
+		late := &pb.Deliveries{Items: []*pb.Delivery{{Id: s.nextID, Name: s.q.name, Attempt: 1}}}
+		s.outbox = append(s.outbox, &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Deliveries{Deliveries: late}})
+	}
 }
 
 func (s *subscription) canDeliver() bool {
-	ignoresStop := s.behavior.SendsAfterStop && s.ended && !s.halfClosed
-	return (!s.stopped || ignoresStop) && !s.member.joining && s.hasCredit(0, 0)
+	return !s.stopped && !s.member.joining && s.hasCredit(0, 0)
 }
 
 // hasCredit reports whether credit would remain after sending the given numbers of messages and bytes.
