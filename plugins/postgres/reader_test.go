@@ -187,8 +187,7 @@ func TestNotifiedTrickleNeedsAboutOneClaimPerMessage(t *testing.T) {
 		before := claims.Load()
 		for range series {
 			f.produce("notified")
-			s.AwaitRuns(1)
-			f.awaitRows("SELECT count(*) FROM messages", "(0)")
+			s.AwaitRuns(1) // its ack may wait longer than the reader stays quiet
 		}
 		return claims.Load()-before < series*3/2
 	})
