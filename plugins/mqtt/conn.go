@@ -83,7 +83,6 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 		c.leave(rt)
 		return nil, err
 	}
-	receiver.KeepOrder = g.KeepOrder
 	return &subscription{Receiver: receiver, conn: c, connection: o, route: rt, reader: r, qos: int(qos)}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
@@ -52,17 +53,17 @@ func (in *Intake) accept(l Link, a arrival) error {
 	if in.live != l || in.closed {
 		return nil
 	}
+	routes := in.match(p.Topic, a.identifiers)
 	var e *entry
 	if p.QoS > 0 {
 		var err error
-		e, err = in.admit(p, hash)
+		e, err = in.admit(p, hash, routes)
 		if e == nil {
 			return err
 		}
 	}
 	in.serial++
 	it.serial = in.serial
-	routes := in.match(p.Topic, a.identifiers)
 	if len(routes) == 0 {
 		in.warnings.count(unmatched, p.Topic)
 		if e != nil {
@@ -70,6 +71,9 @@ func (in *Intake) accept(l Link, a arrival) error {
 		}
 	}
 	for _, rt := range routes {
+		if p.Duplicate {
+			rt.repeatedOn = in.number
+		}
 		in.enqueue(rt, it, e)
 	}
 	if e != nil && in.excess >= maxExcess {
@@ -110,7 +114,7 @@ func (in *Intake) hash(p *packets.Publish) uint64 {
 }
 
 // admit returns a new entry for p, or nil if p is a retransmission of a message that is already tracked.
-func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
+func (in *Intake) admit(p *packets.Publish, hash uint64, routes []*Route) (*entry, error) {
 	if old := in.ids[p.PacketID]; old != nil {
 		sameLink, same := old.link == in.number, old.hash == hash && old.qos == p.QoS
 		// Until PUBREL, a retransmission need not have the DUP flag (section 4.3.3).
@@ -123,8 +127,10 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 			repeat = same // different content means that the broker discarded the old message during the disconnect
 		case sameLink: // section 4.4 forbids a resend on the same link, but some brokers do it
 			repeat = !old.released
+		case old.qos == 2:
+			repeat = same
 		default:
-			repeat = same && (p.Duplicate || old.qos == 2)
+			repeat = resent && !followsRepeat(old, routes)
 		}
 		switch {
 		case repeat:
@@ -141,6 +147,12 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	in.ids[e.id] = e
 	in.takeSlot(e)
 	return e, nil
+}
+
+// followsRepeat reports whether an earlier message of e's subscriptions has been delivered again, as after a lost
+// PUBACK. Then e must be too, or that message would be the last that is handled for its key.
+func followsRepeat(e *entry, routes []*Route) bool {
+	return slices.ContainsFunc(routes, func(rt *Route) bool { return rt.repeatedOn > e.link })
 }
 
 // reused reports whether a packet is a new message, although an earlier entry on the same link has its

@@ -10,7 +10,6 @@ type entry struct {
 	qos      byte
 	state    state
 	released bool   // a receiver released its delivery, so the packet must not be acked
-	ordered  bool   // a receiver with KeepOrder has acked its delivery
 	link     uint64 // the number of the link on which the packet last arrived
 	hash     uint64
 	handles  []*handle // the deliveries of this packet that are still unsettled

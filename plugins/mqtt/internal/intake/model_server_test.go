@@ -52,10 +52,16 @@ func (m *model) transmit(x *modelMessage, dup bool) serverPacket {
 		left = left || x.parts[w] == partReleased
 	}
 	here := x.link == m.link.number
+	followsRepeat := slices.ContainsFunc(x.wires, func(w string) bool { return m.repeatedOn[w] > x.link })
 	switch { // decide whether the intake must treat x as a new message [MQTT-4.3.2-5]
-	case x.qos == 1 && (x.written || left || !here && !x.all(partAcked)), x.qos == 2 && left && !x.written:
+	case x.qos == 1 && (x.written || left || !here && (followsRepeat || !x.all(partAcked))), x.qos == 2 && left && !x.written:
 		x.parts = map[string]int{}
 		x.life++
+		if dup {
+			for _, w := range x.wires {
+				m.repeatedOn[w] = m.link.number
+			}
+		}
 	}
 	if x.qos == 1 {
 		x.written = false

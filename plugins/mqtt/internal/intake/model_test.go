@@ -55,6 +55,7 @@ type model struct {
 	receiveMaximum int
 	wires          []string
 	receivers      map[string][]*receiver
+	repeatedOn     map[string]uint64 // the latest link on which each filter got a resent message as a new one
 	all            []*modelMessage
 	session        []*modelMessage // the server's unacked messages, oldest first
 	nextID         uint16
@@ -95,6 +96,7 @@ func TestModel(t *testing.T) {
 func newModel(t *testing.T, seed uint64) *model {
 	r := rand.New(rand.NewPCG(seed, 1))
 	m := &model{r: r, receiveMaximum: 1 + r.IntN(8), wires: []string{"a/#", "a/b", "+/b"}, receivers: map[string][]*receiver{}}
+	m.repeatedOn = map[string]uint64{}
 	m.fixture = newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = m.receiveMaximum }, memoryLeft(int64(seed%4)*4000))
 	for i, w := range m.wires {
 		rt := m.route(w, 2)

@@ -30,9 +30,6 @@ const (
 
 // Receiver is the receiving and settling part of a [pluginapi.Subscription].
 type Receiver struct {
-	// KeepOrder means that the host handles messages with the same key in order. Set it before the first Receive.
-	KeepOrder bool
-
 	in    *Intake
 	route *Route
 	acks  bool // deliveries need acks, because the granted QoS is above 0

@@ -154,21 +154,31 @@ func TestUnmatchedMessagesAreAckedAndLogged(t *testing.T) {
 	}
 }
 
-// The broker misses the first message's PUBACK, and the second message is acked while disconnected.
-func TestKeepOrderRepeatsTheMessagesAfterALostAck(t *testing.T) {
-	for keepOrder, repeated := range map[bool][]string{false: {"a 1"}, true: {"a 1", "a 2"}} {
-		b := newFixture(t)
-		rc := b.open("a", 1)
-		rc.KeepOrder = keepOrder
-		b.up(intake.Session{})
-		first, second := q1(1, "a", "1", "a"), q1(2, "a", "2", "a")
-		b.send(first, second)
-		list := rc.all()
-		rc.mustAck(list[0])
-		b.down()
-		rc.mustAck(list[1])
-		b.up(intake.Session{Present: true})
-		b.send(first.resent(), second.resent())
-		want(t, fmt.Sprint("redeliveries with KeepOrder ", keepOrder), texts(rc.all()), repeated)
+// The second message is acked while disconnected. It must run again if the first one does, and only then.
+func TestLaterMessagesRepeatAfterALostAck(t *testing.T) {
+	first, second := q1(1, "a", "1", "a"), q1(2, "a", "2", "a")
+	for name, tt := range map[string]struct {
+		resent   [][]serverPacket // on each new link
+		repeated []string
+	}{
+		"ack received":                 {[][]serverPacket{{second.resent()}}, nil},
+		"ack lost":                     {[][]serverPacket{{first.resent(), second.resent()}}, []string{"a 1", "a 2"}},
+		"ack lost, and another outage": {[][]serverPacket{{first.resent()}, {first.resent(), second.resent()}}, []string{"a 1", "a 2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newFixture(t)
+			rc := b.open("a", 1)
+			b.up(intake.Session{})
+			b.send(first, second)
+			list := rc.all()
+			rc.mustAck(list[0])
+			b.down()
+			rc.mustAck(list[1])
+			for _, packets := range tt.resent {
+				b.resumeSession()
+				b.send(packets...)
+			}
+			want(t, "redeliveries", texts(rc.all()), tt.repeated)
+		})
 	}
 }

@@ -37,6 +37,8 @@ type Route struct {
 	opened  bool
 	fault   *core.Fault
 	removed bool
+
+	repeatedOn uint64 // the number of the latest link on which a resent message was delivered
 }
 
 // Route returns the route for f, creating it if necessary. Create the routes of a

@@ -41,10 +41,6 @@ func (in *Intake) Up(l Link, s Session) {
 			in.void(e, fateGone)
 		case e.state == stateUnsettled && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
-		case e.ordered && e.qos == 1:
-			// An earlier message's PUBACK may have been lost. Deliver this message again too, or the earlier
-			// one would be the last that is handled for its key.
-			in.void(e, fateReturns)
 		default:
 			in.voidFollowers(e, fateReturns)
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 // Settle acks deliveries. An ack made while disconnected counts as done, and is
-// sent when the broker redelivers the packet. With KeepOrder, a QoS 1 message is
-// delivered again instead.
+// sent when the broker redelivers the packet. A QoS 1 message is delivered again
+// instead if an earlier one was.
 func (rc *Receiver) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
 	rc.in.mu.Lock()
 	defer rc.in.unlock()
@@ -33,7 +33,6 @@ func (rc *Receiver) apply(v *pluginapi.Verdict) pluginapi.ResultStatus {
 	case h.receiver != rc:
 		return pluginapi.ResultStale
 	case h.fate == fateHanded:
-		h.entry.ordered = h.entry.ordered || rc.KeepOrder
 		rc.in.settle(h)
 		return pluginapi.ResultDone
 	case h.fate == fateGone:
