@@ -2,7 +2,11 @@
 
 package fate
 
-import "time"
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
 
 const (
 	// destinationPatience is how long a destination may fail before its publishes are stored in the
@@ -18,6 +22,14 @@ const (
 // UsableAckTimeout returns the part of a fixed ack timeout that the host may use. The rest leaves
 // time for the verdict to reach the broker.
 func UsableAckTimeout(timeout time.Duration) time.Duration { return timeout - timeout/20 }
+
+// ReturnsPromptly reports whether a source takes back the messages that were read ahead. Other sources lose them in
+// a crash, or delay them after a shutdown until their leases end.
+func ReturnsPromptly(c core.Capabilities) bool {
+	loses := c.Ack == core.AckNone || c.Unsettled == core.UnsettledLost
+	delays := c.Unsettled == core.UnsettledOnTimeout && !c.Refunds
+	return !loses && !delays
+}
 
 // wait returns where the message waits without using an attempt, or the zero Fate if it cannot.
 func wait(r *Rules, s *Source, c *Failure) Fate {

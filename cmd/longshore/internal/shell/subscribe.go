@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
@@ -41,9 +42,7 @@ func (c *Client) sharesMessages() bool {
 
 // checkReadAhead refuses a source that could discard the messages that are unacked at shutdown, or let newer ones overtake them.
 func checkReadAhead(source core.Capabilities) error {
-	mayDiscard := source.Ack == core.AckNone || source.Unsettled == core.UnsettledLost || source.MaxDeliveries > 0
-	returnsLate := source.Unsettled == core.UnsettledOnTimeout && !source.Refunds
-	if mayDiscard || returnsLate {
+	if !fate.ReturnsPromptly(source) || source.MaxDeliveries > 0 {
 		return errCannotReadAhead
 	}
 	return nil

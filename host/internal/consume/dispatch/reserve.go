@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/fate"
 )
 
 // A handler of 10 ms needs a window of two, in which every message is fetched and acked alone. The reserve is
@@ -34,12 +35,7 @@ type reserve struct {
 
 // AllowsReserve reports whether a source's messages can be held a little longer without harm.
 func AllowsReserve(c core.Capabilities) bool {
-	switch {
-	case c.Ack == core.AckNone, c.Unsettled == core.UnsettledLost: // a crash would lose more messages
-		return false
-	case c.OrdersKeys: // the key's next message waits for the ack
-		return false
-	case c.Unsettled == core.UnsettledOnTimeout && !c.Refunds: // a shutdown would delay more messages until their leases end
+	if !fate.ReturnsPromptly(c) || c.OrdersKeys { // with OrdersKeys, the key's next message waits for the ack
 		return false
 	}
 	return c.MaxHold == 0 || c.MaxHold >= minAckTimeout
