@@ -123,7 +123,7 @@ func (l *logger) line(level slog.Level, code fate.LogCode, d *Delivery, c *decis
 // because they are the only trace of it.
 func isLimited(code fate.LogCode, c *decision) bool {
 	switch code {
-	case fate.LogError, fate.LogPanic, fate.LogDecode, fate.LogReply, fate.LogCapDead:
+	case fate.LogError, fate.LogPanic, fate.LogDecode, fate.LogReply, fate.LogCapDead, fate.LogDelay:
 		return c.keepsMessage()
 	}
 	return false

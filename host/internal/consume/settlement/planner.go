@@ -111,8 +111,8 @@ func (d *decision) keepsMessage() bool {
 	return false
 }
 
-func (d *decision) schedules() bool {
-	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s fate.Step) bool { return s.Do == fate.ActPublishLater })
+func (d *decision) has(act fate.Act) bool {
+	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(s fate.Step) bool { return s.Do == act })
 }
 
 // planner turns a run's result and the message's fate into a plan. It also builds what the plan
@@ -177,7 +177,6 @@ func (p planner) describeCase() {
 	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held = time.Since(p.item.Received)
-		d.Crowded = p.e.o.DropsOverflow && !d.Journal && p.isCrowded()
 	}
 	if d.fate.Action == fate.Retry {
 		d.Floor = p.e.history.minDelay(&p.Delivery, &d.Case)
@@ -198,8 +197,8 @@ func (p planner) isCrowded() bool {
 	return waiting >= maxWaiting || p.caps.Ack == core.AckCumulative
 }
 
-// chooseSteps calls fate.BuildPlan. It calls it again after computing a copy's destination, or if there is no
-// memory for a delayed copy.
+// chooseSteps calls fate.BuildPlan. It calls it again after computing a copy's destination, or if a delayed
+// copy has no room at the source or in memory.
 func (p planner) chooseSteps() {
 	e, d, r := p.e, p.decision, p.run
 	policy := &e.o.Policy
@@ -214,7 +213,11 @@ func (p planner) chooseSteps() {
 		d.profile = nil
 		fate.BuildPlan(policy, &d.Case, &d.plan)
 	}
-	if d.schedules() && !e.o.Copies.HasStore() {
+	if e.o.DropsOverflow && !d.Journal && d.has(fate.ActHold) && p.isCrowded() {
+		d.Crowded = true
+		fate.BuildPlan(policy, &d.Case, &d.plan)
+	}
+	if d.has(fate.ActPublishLater) && !e.o.Copies.HasStore() {
 		if size := copies.Size(&p.Delivery.Message, 0); e.o.Copies.Reserve(e.Sender, size) {
 			r.reserved = size
 		} else {
