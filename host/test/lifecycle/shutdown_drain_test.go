@@ -174,9 +174,9 @@ func (s *socket) storeBacklog(n int) {
 }
 
 func TestBacklogOfAShutdownRunsBeforeNewMessages(t *testing.T) {
-	for name, rules := range map[string][]host.Rule{
-		"one worker": nil, "by key": {host.ByKey(), host.AllowReordering()}, "KeepOrder": orderings()["KeepOrder"],
-	} {
+	all := orderings()
+	all["one worker"] = nil
+	for name, rules := range all {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSocket(t)
@@ -227,6 +227,19 @@ func TestBacklogThatCannotFinishDoesNotHoldUpNewMessages(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The backlog waits in memory for its key, and the second shutdown returns it to the journal.
+func TestBacklogOfASlowKeyStaysAheadOfItsNewMessagesThroughAShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, rules := newSocket(t), orderings()["AllowReordering"]
+		s.storeBacklog(100)
+		s.start(taking(time.Second), rules...)
+		s.send(10, "ab")
+		time.Sleep(20 * time.Second)
+		s.ShutDown(t)
+		s.expectAllAfterRestart(rules...)
+	})
 }
 
 func TestShutdownRunsNewMessagesAheadOfTheBacklogIfItCannotStoreThem(t *testing.T) {

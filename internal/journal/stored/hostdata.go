@@ -22,11 +22,11 @@ type HostData struct {
 	Publishes Publishes
 	// KeyWhenDue is the ordering key of a delayed message, which must not hold that key until it is due.
 	KeyWhenDue string
-	// Backlog means that a shutdown stored the message, which should run before those that arrive after the restart.
+	// Backlog means that a shutdown or an outage stored the message, which should run before newer ones.
 	Backlog bool
 }
 
-// Encode returns a stored format: two varints, followed by length-prefixed fields and a flag. Add new fields at
+// Encode returns a stored format: two varints, followed by length-prefixed fields. Add new fields at
 // the end, where earlier releases ignore them.
 func (d *HostData) Encode() []byte {
 	var undecodable string
@@ -50,10 +50,7 @@ func (d *HostData) Encode() []byte {
 	b = protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
 	b = protowire.AppendString(b, d.KeyWhenDue)
 	b = protowire.AppendBytes(b, d.Publishes.waits)
-	if d.Backlog {
-		b = protowire.AppendVarint(b, 1)
-	}
-	return b
+	return protowire.AppendBytes(b, protowire.AppendVarint(nil, protowire.EncodeBool(d.Backlog)))
 }
 
 func appendTime(b []byte, t time.Time) []byte {
@@ -79,7 +76,8 @@ func DecodeHostData(b []byte) HostData {
 	if len(encoded) > 0 {
 		d.Publishes = Publishes{encoded, delaysFrom.time(), waits}
 	}
-	d.Backlog = r.number() != 0
+	backlog := wireReader{rest: r.field()}
+	d.Backlog = protowire.DecodeBool(backlog.number())
 	return d
 }
 

@@ -3,63 +3,97 @@
 package dispatch
 
 import (
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
-// Shutdown stores the backlog of a source that redelivers nothing. After the restart, a subscription with one worker
-// catches up: new messages wait until that backlog has started, so that old values do not overwrite newer ones.
-// They would have waited as long without the restart, so the source's buffers have room for them.
+// A backlog is a run of messages that went to the journal although they had not failed. A shutdown leaves one if the
+// source redelivers nothing. So does an outage, if it makes the handlers' own publishes fail.
 //
-// Several workers do not catch up, because the backlog of one key would keep the others idle.
+// After the restart or the reconnect, the subscription catches up: new messages wait until the backlog has started, or
+// is queued under its keys. Otherwise old values would overwrite newer ones. KeepOrder needs none of this, because
+// it stores new messages behind those of their key.
 
 const (
 	// catchUpPatience is how long new messages wait while no message of the backlog arrives. Older retries may
 	// be ahead of it, or the journal may be down.
 	catchUpPatience = 2 * time.Second
 	catchUpPoll     = 20 * time.Millisecond
+	// maxOutageBacklog is the longest backlog of an outage that new messages wait for. Handlers that keep up finish it
+	// before as many new ones have arrived, and an MQTT session with default limits has room for those.
+	// A shutdown's backlog needs no limit, because it came from the source's own buffers.
+	maxOutageBacklog = 2000
 )
 
-// catchUp is the state of that wait. It lasts while queue.catchingUp is set.
+// catchUp is the state of that wait. It lasts while queue.followsBacklog is set.
 type catchUp struct {
-	hasDue   func() bool
-	found    bool      // the due entries include a backlog
-	progress time.Time // when a message of the backlog was last seen
+	hasMore  func() bool // reports whether the journal may have more of the backlog
+	found    bool        // a message of the backlog has arrived
+	progress time.Time   // when a message of the backlog was last seen
 	alarm    clock.Alarm
 }
 
-// CatchUp begins the wait. hasDue reports whether the journal has unclaimed entries that are due.
+// CatchUp begins the wait at startup. hasDue reports whether the journal has unclaimed entries that are due.
 func (d *Dispatcher) CatchUp(hasDue func() bool) {
-	if d.c.Workers > 1 || d.c.KeepOrder || !hasDue() { // KeepOrder stores new messages behind the backlog instead
+	if !d.c.KeepOrder && hasDue() {
+		d.beginCatchUp(hasDue, func(j job) bool { return !j.item.Returns() })
+	}
+}
+
+// catchUpAfterOutage begins the wait if a destination with a backlog has reconnected.
+func (d *Dispatcher) catchUpAfterOutage() {
+	if d.c.KeepOrder || d.queue.catchingUp() || !d.running() {
 		return
 	}
+	reconnected, backlog := d.executor.TakeReconnected()
+	if len(reconnected) > 0 && backlog <= maxOutageBacklog {
+		hasMore := func() bool { return slices.ContainsFunc(reconnected, d.executor.HasReruns) }
+		d.beginCatchUp(hasMore, func(job) bool { return true })
+	}
+}
+
+func (d *Dispatcher) beginCatchUp(hasMore func() bool, follows func(job) bool) {
 	c := &d.catchUp
-	c.hasDue, c.progress, c.alarm.Fire = hasDue, time.Now(), d.checkCatchUp
-	d.queue.catchingUp = true
+	c.hasMore, c.found, c.progress = hasMore, false, time.Now()
+	d.queue.followsBacklog = follows
 	d.executor.Clock.Set(&c.alarm, c.progress.Add(catchUpPoll))
 }
 
-// CatchingUp reports whether new messages would overtake the backlog of an earlier shutdown.
-func (d *Dispatcher) CatchingUp() bool { return d.queue.catchingUp && d.catchUp.found }
+// noteBacklog records that a message of a backlog was queued.
+func (d *Dispatcher) noteBacklog() {
+	c := &d.catchUp
+	if d.queue.catchingUp() && !c.found {
+		d.mu.After(func() { d.executor.Sender.Log.Info("new messages wait until the journal's backlog has run") })
+	}
+	c.found, c.progress = true, time.Now()
+}
+
+// HasBacklog reports whether new messages would overtake a backlog if the stored retries went back to the journal.
+func (d *Dispatcher) HasBacklog() bool {
+	has := d.queue.catchingUp() && d.catchUp.found
+	d.queue.each(func(j job) { has = has || j.isBacklog() })
+	return has
+}
 
 func (d *Dispatcher) checkCatchUp() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c, now := &d.catchUp, time.Now()
-	waits := d.paused && !d.moving // a pause returns the backlog to the journal, and delays new messages anyway
-	d.queue.each(func(j job) { waits = waits || j.isBacklog() })
+	c, now, due := &d.catchUp, time.Now(), &d.queue.due
+	paused := d.paused && !d.moving // a pause returns the backlog to the journal, and delays new messages anyway
+	waits := paused || slices.ContainsFunc(due.items[due.head:], job.isBacklog)
 	if waits {
 		c.progress = now
 	}
 	mayContinue := d.running() && d.breaker.state == CircuitClosed // an open circuit needs new messages as probes
-	if mayContinue && (waits || c.hasDue()) && now.Sub(c.progress) < catchUpPatience {
+	if mayContinue && (waits || c.hasMore()) && now.Sub(c.progress) < catchUpPatience {
 		d.executor.Clock.Set(&c.alarm, now.Add(catchUpPoll))
 		return
 	}
-	d.queue.catchingUp = false
+	d.queue.followsBacklog = nil
 	d.Wake()
 }
 
-// isBacklog reports whether a shutdown stored the job, and it has not run since.
+// isBacklog reports whether the job was stored as part of a backlog, and has not run since.
 func (j job) isBacklog() bool { return j.item.Local != nil && j.item.Local.Backlog && !j.wasSeen() }

@@ -112,6 +112,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 	d.breaker.alarm.Fire, d.breaker.fetchAlarm.Fire = d.halfOpen, d.fetchProbe
 	d.breaker.refetchAlarm.Fire = d.endRefetch
 	d.handlerWait.alarm.Fire = d.tryHandler
+	d.catchUp.alarm.Fire = d.checkCatchUp
 	d.queue.newFirst = executor.DropsOverflow()
 	executor.Dispatcher = d
 	if c.Circuit != nil {
@@ -265,8 +266,8 @@ func (d *Dispatcher) Halt() { d.halted = true }
 func (d *Dispatcher) Stored() (n int, mayClaim bool) {
 	n = d.queue.stored
 	// Also count the retries that wait for their key. Otherwise idle workers would keep claiming retries of a busy
-	// key, and delay its new messages. Under KeepOrder, new messages wait for the key's retries anyway.
-	if d.queue.newFirst && !d.c.KeepOrder {
+	// key, and delay its new messages. Under KeepOrder and in a catch-up, new messages wait for them anyway.
+	if d.queue.newFirst && !d.c.KeepOrder && !d.queue.catchingUp() {
 		n += d.queue.storedInBacklogs()
 	}
 	return n, !d.Held().Has(Claims)
@@ -330,7 +331,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			j.key = keyFor(&in.queue, in.keys[i].name)
 		}
 		if j.isBacklog() {
-			in.catchUp.found, in.catchUp.progress = true, time.Now()
+			in.noteBacklog()
 		}
 		rescues = rescues || in.executor.NeedsRescue(item)
 		item.Independent = in.isUnordered(j) || j.hasLockedKey()
@@ -369,6 +370,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 	if d.Held().Has(Starts) || !d.admit(keys) {
 		return job{}, false
 	}
+	d.catchUpAfterOutage()
 	j, ok := d.queue.pop(keys)
 	for ok && (d.discardFollower(j) || d.setAside(j)) {
 		d.queue.release(keys)

@@ -111,8 +111,8 @@ type queue struct {
 	// newUntil extends the turn of new arrivals after a slow retry, such as one that crashes its worker's process.
 	// Counting messages alone would give such retries nearly all the time.
 	newUntil time.Time
-	// catchingUp holds back the new arrivals that a shutdown would store; see Dispatcher.CatchUp.
-	catchingUp bool
+	// followsBacklog, if set, reports whether a new arrival must wait for the journal's backlog; see catchup.go.
+	followsBacklog func(job) bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
 	// yields, if set, reports whether a due retry lets all new arrivals go first.
@@ -148,8 +148,10 @@ func (q *queue) hasArrival() bool {
 		return false
 	}
 	j := q.arrived.first()
-	return j.lookup.Done() && (!q.catchingUp || j.item.Returns())
+	return j.lookup.Done() && (!q.catchingUp() || !q.followsBacklog(*j))
 }
+
+func (q *queue) catchingUp() bool { return q.followsBacklog != nil }
 
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {

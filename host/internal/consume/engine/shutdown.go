@@ -40,17 +40,18 @@ func (c *Consumer) StopIntake() {
 	if !drains {
 		c.source.Stop()
 	}
+	stores := drains && paused || c.o.Drains && c.prefersStoring() // ask first, because draining returns the stored retries
 	c.source.HandOverAll()
 	c.dispatcher.Enter(settlement.Draining)
-	if drains && paused || c.o.Drains && c.prefersStoring() {
+	if stores {
 		c.dispatcher.RescueAll()
 	}
 }
 
 // prefersStoring reports whether the backlog should go to the journal without running. It would run after a
-// fatal failure, or ahead of the backlog of an earlier shutdown. Either is better than losing it.
+// fatal failure, or ahead of an earlier backlog. Either is better than losing it.
 func (c *Consumer) prefersStoring() bool {
-	return (c.executor.HasFailed() || c.dispatcher.CatchingUp()) && c.o.Local.Works()
+	return (c.executor.HasFailed() || c.dispatcher.HasBacklog()) && c.o.Local.Works()
 }
 
 // Drain stops intake and waits for handlers, their settlements and the end of the

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,7 +77,8 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	if cause.blame != fate.BlameDependency {
 		past.Due = time.Now().Add(plainRetry)
 		if !cause.quota { // a backlog stops reading at its limit, which would let one topic block the others
-			s.e.backlogs.add(past.Awaits, s.stored())
+			past.Backlog = len(unsent) == 0 && cause.blame == fate.BlameConnection && s.e.o.DropsOverflow
+			s.e.backlogs.add(past, s.stored())
 		}
 	}
 	// Record the error, so that an operator sees it in the list of retries.
@@ -201,6 +203,8 @@ type backlogs struct {
 	all     map[core.Destination]localretry.Stats
 	grouped bool           // the journal is known to record what its entries wait for
 	full    stall.Blockage // why the subscription does not read
+	// reruns has the disconnected destinations whose entries are a stream.Past.Backlog.
+	reruns []core.Destination
 }
 
 // Backlog describes the messages that wait in the journal for one destination.
@@ -231,6 +235,25 @@ func (e *Executor) AwaitedEndpoint() string {
 // BacklogFull returns why a backlog stops the subscription from reading, or zero. The caller holds the lock.
 func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
+// TakeReconnected returns the destinations that have reconnected since a stream.Past.Backlog was stored for them,
+// and how many messages wait for them. It returns each only once for an outage. The caller holds the lock.
+func (e *Executor) TakeReconnected() (reconnected []core.Destination, messages int) {
+	e.backlogs.reruns = slices.DeleteFunc(e.backlogs.reruns, func(to core.Destination) bool {
+		if e.outageOf(to, true).blame == fate.BlameConnection {
+			return false
+		}
+		reconnected = append(reconnected, to)
+		messages += local.Awaiting(new(e.o.Local.Stats()), to)
+		return true
+	})
+	return reconnected, messages
+}
+
+// HasReruns reports whether a destination works, and some messages that were stored for it have not finished.
+func (e *Executor) HasReruns(to core.Destination) bool {
+	return e.outageOf(to, true).blame == fate.BlameDependency && e.o.Local.Unsent(to) != local.NoneUnsent
+}
+
 // ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped
 // refusing. A reconnect or a late receipt is noticed anyway, so those outages need few probes.
 func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
@@ -251,9 +274,13 @@ func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
 
 // add starts tracking a destination's backlog, before a message is stored for it. The flag returning is set if
 // that message comes from the journal. The caller does not hold the lock.
-func (bs *backlogs) add(to core.Destination, returning bool) {
+func (bs *backlogs) add(past *stream.Past, returning bool) {
 	bs.e.Lock.Lock()
 	defer bs.e.Lock.Unlock()
+	to := past.Awaits
+	if past.Backlog && !slices.Contains(bs.reruns, to) {
+		bs.reruns = append(bs.reruns, to)
+	}
 	if _, ok := bs.all[to]; ok {
 		return
 	}

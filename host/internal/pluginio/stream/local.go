@@ -32,7 +32,7 @@ type Local struct {
 	LeasedUntil func() time.Time
 	// Recovered means that the replica that last claimed the entry has crashed.
 	Recovered bool
-	// Backlog means that a shutdown stored the entry with Past.Backlog, and that it has not run since.
+	// Backlog means that the entry was stored with Past.Backlog, and that it has not run since.
 	Backlog bool
 	// JustAdded means that the entry was claimed as it was stored; see Past.Claim.
 	JustAdded bool
@@ -77,7 +77,8 @@ type Past struct {
 	// Claim means that a new entry must be stored claimed, because Publishes have already had their turn in
 	// the publish window.
 	Claim bool
-	// Backlog means that shutdown is about to store a delivery that the source would not redeliver.
+	// Backlog means that the delivery is about to be stored, and should run before newer ones. Either shutdown has
+	// no time for it, or its handler could not wait for a destination to reconnect.
 	Backlog bool
 	// OverQuota means that a full quota has refused one of Publishes.
 	OverQuota bool
