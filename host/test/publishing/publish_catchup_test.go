@@ -14,15 +14,39 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// newDirectForwarder returns a forwarder whose handler takes 10 ms, and then calls Publish.
-func newDirectForwarder(t *testing.T, chosen bool) *forwarder {
+// newDirectForwarder returns a forwarder whose handler calls Publish. It takes 10 ms, or longer once
+// topic a has had a message.
+func newDirectForwarder(t *testing.T, chosen bool, longer time.Duration) *forwarder {
 	f := newForwarder(t, chosen)
 	f.direct = true
 	f.work = func(*rig.RawMessage) error {
 		time.Sleep(10 * time.Millisecond)
+		if longer > 0 && len(f.published("a")) > 0 {
+			time.Sleep(longer)
+		}
 		return nil
 	}
 	return f
+}
+
+// rerun sends messages for topic a during an outage, and returns once the first has run again.
+func (f *forwarder) rerun(payloads []string) {
+	f.out.Down()
+	f.Send(payloads...)
+	f.After(2 * time.Minute)
+	f.out.Up()
+	f.awaitPublish("a")
+}
+
+func (f *forwarder) awaitPublish(topic string) {
+	for len(f.published(topic)) == 0 {
+		f.After(100 * time.Millisecond)
+	}
+}
+
+func byTopic() []host.Rule {
+	topic := func(m core.Message) string { return string(m.Payload[len(m.Payload)-1:]) }
+	return []host.Rule{host.Workers(8), host.ByKeyFunc(topic), host.AllowReordering()}
 }
 
 func TestHandlersThatMetAnOutageRunBeforeNewMessages(t *testing.T) {
@@ -32,11 +56,11 @@ func TestHandlersThatMetAnOutageRunBeforeNewMessages(t *testing.T) {
 	}{
 		"one worker":    {},
 		"chosen topics": {chosen: true},
-		"by key":        {rules: []host.Rule{host.Workers(4), host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.AllowReordering()}},
+		"by key":        {rules: byTopic()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := newDirectForwarder(t, tt.chosen)
+				f := newDirectForwarder(t, tt.chosen, 0)
 				f.start(tt.rules...)
 				var sent []string
 				send := func(n int) {
@@ -64,35 +88,44 @@ func TestHandlersThatMetAnOutageRunBeforeNewMessages(t *testing.T) {
 // The source could not hold the messages that arrive while so many run.
 func TestNewMessagesDoNotWaitForTheBacklogOfALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newDirectForwarder(t, false)
+		f := newDirectForwarder(t, false, 0)
 		f.start()
-		f.out.Down()
-		f.Send(slices.Repeat([]string{"old:a"}, 2500)...)
-		f.After(time.Minute)
-		f.out.Up()
-		for len(f.published("a")) == 0 {
-			f.After(100 * time.Millisecond)
-		}
-		f.Send("new:b")
+		f.other.Down()
+		f.Send("old:x")
+		f.rerun(slices.Repeat([]string{"old:a"}, 6000))
+		f.Send("first:b")
 		f.After(100 * time.Millisecond)
-		f.Expect("[new:b]", f.published("b"))
+		f.Expect("[first:b]", f.published("b"))
+
+		f.other.Up() // this short backlog must not make new messages wait for the long one
+		f.awaitPublish("x")
+		f.Send("second:b")
+		f.After(100 * time.Millisecond)
+		f.Expect("[first:b second:b] true", f.published("b"), f.Health().Waiting > 2000)
 	})
 }
 
 func TestNewMessagesRunIfTheOutageReturnsBeforeItsBacklogHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newDirectForwarder(t, false)
+		f := newDirectForwarder(t, false, 0)
 		f.start()
-		f.out.Down()
-		f.Send(slices.Repeat([]string{"old:a"}, 1000)...)
-		f.After(time.Minute)
-		f.out.Up()
-		for len(f.published("a")) == 0 {
-			f.After(100 * time.Millisecond)
-		}
+		f.rerun(slices.Repeat([]string{"old:a"}, 1000))
 		f.Send("new:x")
 		f.out.Down()
 		f.After(5 * time.Second)
 		f.Expect("[new:x]", f.published("x"))
+	})
+}
+
+func TestBacklogOfASlowKeyDelaysOnlyThatKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newDirectForwarder(t, false, 3*time.Second)
+		f.start(byTopic()...)
+		f.rerun(slices.Repeat([]string{"old:a"}, 300))
+		f.Send("new:a", "new:b")
+		f.After(10 * time.Second)
+		f.Expect("[new:b]", f.published("b"))
+		f.After(20 * time.Minute)
+		f.Expect("300", slices.Index(f.published("a"), "new:a"))
 	})
 }

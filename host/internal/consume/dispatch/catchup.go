@@ -23,7 +23,7 @@ const (
 	catchUpPoll     = 20 * time.Millisecond
 	// maxOutageBacklog is the longest backlog of an outage that new messages wait for. Handlers that keep up finish it
 	// before as many new ones have arrived, and an MQTT session with default limits has room for those.
-	// A shutdown's backlog needs no limit, because it came from the source's own buffers.
+	// A shutdown's backlog has no limit, because new messages would have waited for it without the restart too.
 	maxOutageBacklog = 2000
 )
 
@@ -44,14 +44,18 @@ func (d *Dispatcher) CatchUp(hasDue func() bool) {
 
 // catchUpAfterOutage begins the wait if a destination with a backlog has reconnected.
 func (d *Dispatcher) catchUpAfterOutage() {
-	if d.c.KeepOrder || d.queue.catchingUp() || !d.running() {
+	if d.c.KeepOrder || d.queue.catchingUp() {
 		return
 	}
-	reconnected, backlog := d.executor.TakeReconnected()
-	if len(reconnected) > 0 && backlog <= maxOutageBacklog {
+	if reconnected := d.executor.TakeReconnected(); len(reconnected) > 0 && d.mayCatchUp() {
 		hasMore := func() bool { return slices.ContainsFunc(reconnected, d.executor.HasReruns) }
 		d.beginCatchUp(hasMore, func(job) bool { return true })
 	}
+}
+
+// mayCatchUp reports whether new messages can wait. They cannot if an open circuit needs them as probes.
+func (d *Dispatcher) mayCatchUp() bool {
+	return d.running() && d.breaker.state == CircuitClosed && d.executor.Recovering() <= maxOutageBacklog
 }
 
 func (d *Dispatcher) beginCatchUp(hasMore func() bool, follows func(job) bool) {
@@ -86,8 +90,7 @@ func (d *Dispatcher) checkCatchUp() {
 	if waits {
 		c.progress = now
 	}
-	mayContinue := d.running() && d.breaker.state == CircuitClosed // an open circuit needs new messages as probes
-	if mayContinue && (waits || c.hasMore()) && now.Sub(c.progress) < catchUpPatience {
+	if d.mayCatchUp() && (waits || c.hasMore()) && now.Sub(c.progress) < catchUpPatience {
 		d.executor.Clock.Set(&c.alarm, now.Add(catchUpPoll))
 		return
 	}

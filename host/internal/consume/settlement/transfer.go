@@ -235,23 +235,32 @@ func (e *Executor) AwaitedEndpoint() string {
 // BacklogFull returns why a backlog stops the subscription from reading, or zero. The caller holds the lock.
 func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
-// TakeReconnected returns the destinations that have reconnected since a stream.Past.Backlog was stored for them,
-// and how many messages wait for them. It returns each only once for an outage. The caller holds the lock.
-func (e *Executor) TakeReconnected() (reconnected []core.Destination, messages int) {
+// TakeReconnected returns the destinations that have reconnected since a stream.Past.Backlog was stored for them.
+// It returns each only once for an outage. The caller holds the lock.
+func (e *Executor) TakeReconnected() (reconnected []core.Destination) {
 	e.backlogs.reruns = slices.DeleteFunc(e.backlogs.reruns, func(to core.Destination) bool {
 		if e.outageOf(to, true).blame == fate.BlameConnection {
 			return false
 		}
 		reconnected = append(reconnected, to)
-		messages += local.Awaiting(new(e.o.Local.Stats()), to)
 		return true
 	})
-	return reconnected, messages
+	return reconnected
 }
 
-// HasReruns reports whether a destination works, and some messages that were stored for it have not finished.
+// HasReruns reports whether messages that were stored for a destination have yet to run, and would not fail at once.
 func (e *Executor) HasReruns(to core.Destination) bool {
-	return e.outageOf(to, true).blame == fate.BlameDependency && e.o.Local.Unsent(to) != local.NoneUnsent
+	return age(e.outageOf(to, true).since) < fate.OverflowPatience && e.o.Local.Unsent(to) != local.NoneUnsent
+}
+
+// Recovering returns how many messages wait in the journal for destinations that work again.
+func (e *Executor) Recovering() (messages int) {
+	for _, w := range stored.Waits(e.o.Local.Stats()) {
+		if e.outageOf(w.Awaits, true).blame == fate.BlameDependency {
+			messages += w.Entries
+		}
+	}
+	return messages
 }
 
 // ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped

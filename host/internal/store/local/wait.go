@@ -135,6 +135,9 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if l.JustAdded { // the group has not admitted this entry, so it must not use up the limit
 		g.grow(1, time.Now())
 	}
+	if l.Backlog && !g.failing { // new messages wait until all of a backlog is claimed, so do not wait for results
+		g.grow(2, time.Now())
+	}
 	l.Probe = g.probing() || !g.sorting.IsZero()
 	g.needsWorkers = l.Past.Publishes.Empty()
 }
