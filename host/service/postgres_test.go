@@ -93,7 +93,7 @@ func TestSharedPool(t *testing.T) {
 		for _, tt := range []struct {
 			marks int
 			want  string
-		}{{0, `skip +inbox`}, {6, `ok +inbox .* 0\.1 marks a second.* 1\.4 GiB`}, {594, `warn +inbox .* 136\.8 GiB; .*InboxRetention`}} {
+		}{{0, `skip +inbox`}, {6, `ok +inbox .* 0\.1 messages a second.* 1\.4 GiB`}, {594, `warn +inbox .* 136\.8 GiB; .*InboxRetention`}} {
 			_, err := db.Exec(t.Context(), `INSERT INTO longshore.inbox
 				SELECT uuid_send(gen_random_uuid()), $1, now() + interval '24000 hours' FROM generate_series(1, $2)`, a.Name, tt.marks)
 			var out strings.Builder

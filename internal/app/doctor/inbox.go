@@ -40,7 +40,7 @@ func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, view pro
 		perSecond += rate
 		bytes += rate * retention.Seconds() * markBytes
 	}
-	projection := fmt.Sprintf("at the current %.1f marks a second, the inbox levels off at about %s", perSecond, term.Size(int64(bytes)))
+	projection := fmt.Sprintf("at the current %.1f messages a second, the inbox levels off at about %s", perSecond, term.Size(int64(bytes)))
 	switch {
 	case perSecond == 0:
 		r.Skip("inbox", "its size cannot be projected, because no message was handled in the last minutes")

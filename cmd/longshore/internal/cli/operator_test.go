@@ -96,7 +96,7 @@ var operations = []operation{
 	{command: "queue list", want: "order parcel"},
 	{command: "queue purge", args: "--topic shipped --group= --yes", want: "Deleted 1 queued message.", effect: places{"parcel": gone}},
 	{
-		command: "queue forget", args: "--endpoint former", want: "Removed it",
+		command: "queue forget", args: "--endpoint former", want: "Removed what is no longer in use",
 		before: func(s *shop) {
 			s.deployAndRollBack(deployment{endpoint: "former"})
 			s.longshore("erase", "--text nobody --yes", ExitIncomplete, "former")

@@ -144,7 +144,7 @@ Of an endpoint that a running replica uses, it removes only what has been replac
 			if err := s.Forget(cmd.Context(), at); err != nil {
 				return usageIfInvalid(err)
 			}
-			return a.print("text", nil, "Removed it from the journal's record.\n")
+			return a.print("text", nil, "Removed what is no longer in use from the journal's record.\n")
 		}),
 	}
 	cmd.Flags().Var((*nameValue)(&at.Endpoint), "endpoint", "the endpoint's `NAME`")

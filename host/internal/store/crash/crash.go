@@ -129,7 +129,7 @@ func (g *Guard) OnHeartbeat() {
 func (g *Guard) raiseAlert() {
 	g.alert.Store(newAlert())
 	lograte.Log(g.log, slog.LevelInfo, fate.LogCrash,
-		"an earlier run did not shut down, or a replica has gone silent; looking for a message that crashes the host")
+		"an earlier run did not shut down, or a replica has gone silent; checking whether a message caused that")
 }
 
 // forgetLater deletes the running marks of crashed replicas after forgetAfter. The caller holds mu.
