@@ -138,7 +138,9 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if l.Backlog && !g.failing { // new messages wait until all of a backlog is claimed, so do not wait for results
 		g.grow(2, time.Now())
 	}
-	l.Probe = g.probing() || !g.sorting.IsZero()
+	// A claim that began before the latest refusal says nothing about a topic, because the quota had no time to free.
+	rested := time.Since(g.returned) >= g.rest
+	l.Probe = g.probing() && rested || !g.sorting.IsZero()
 	g.needsWorkers = l.Past.Publishes.Empty()
 }
 
