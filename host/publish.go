@@ -54,8 +54,8 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 // drops messages when it is full, as MQTT and ZeroMQ can, does not wait: once the connection has been down
 // for a second, Publish with the handler's context fails at once with ErrEndpointDown. A call that was already
 // waiting fails with a transient [core.Fault], and its message may still be sent.
-// After the reconnect, the messages of those handlers run again before new ones, unless there are over 2,000
-// or the host restarts first.
+// After the reconnect, the messages of those handlers run again before new ones, unless the host restarts first,
+// or there are over 2,000. With keys and handlers that take seconds, the limit is about 1,000.
 //
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {

@@ -3,6 +3,7 @@
 package publishing_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -127,5 +128,27 @@ func TestBacklogOfASlowKeyDelaysOnlyThatKey(t *testing.T) {
 		f.Expect("[new:b]", f.published("b"))
 		f.After(20 * time.Minute)
 		f.Expect("300", slices.Index(f.published("a"), "new:a"))
+	})
+}
+
+func TestBacklogOfASlowKeyDelaysNoRetryOfAnotherKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newDirectForwarder(t, false, 3*time.Second)
+		work := f.work
+		f.work = func(m *rig.RawMessage) error {
+			if string(m.Value) == "new:b" && m.Attempt() == 1 {
+				return errors.New("busy")
+			}
+			return work(m)
+		}
+		f.start(append(byTopic(), host.LocalRetries(), host.Backoff(host.Constant(time.Minute).Jitter(0)))...)
+		f.rerun(slices.Repeat([]string{"old:a"}, 300))
+		f.Send("new:b")
+		f.After(50 * time.Second)
+		f.Expect("[]", f.published("b"))
+		f.After(30 * time.Second)
+		f.Expect("[new:b]", f.published("b"))
+		f.After(20 * time.Minute)
+		f.Expect("300", len(f.published("a")))
 	})
 }

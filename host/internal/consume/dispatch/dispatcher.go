@@ -316,7 +316,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			in.executor.AwaitReceipts(item)
 			continue
 		}
-		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed}
+		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed, inCatchUp: in.queue.catchingUp()}
 		switch {
 		case item.Line() != nil:
 			j.key = keyFor(&in.queue, item.Line().Key)

@@ -40,6 +40,8 @@ type job struct {
 	probesUnacked bool
 	// fetchedToProbe means that the job arrived while the circuit was not closed.
 	fetchedToProbe bool
+	// inCatchUp means that the job arrived while new messages waited for a backlog; see catchup.go.
+	inCatchUp bool
 }
 
 type jobExtra struct {
@@ -205,8 +207,8 @@ func (q *queue) countDue(j job, change int) {
 	}
 }
 
-// storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung
-// handler, because counting them would stop the retries of all other keys from being claimed.
+// storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung handler,
+// and those of a catch-up, because counting them would stop the retries of all other keys from being claimed.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
@@ -216,7 +218,7 @@ func (q *queue) storedInBacklogs() (n int) {
 			continue
 		}
 		for _, j := range k.backlog.items[k.backlog.head:] {
-			if j.item.Origin == stream.FromStoredRetry {
+			if j.item.Origin == stream.FromStoredRetry && !j.inCatchUp {
 				n++
 			}
 		}
