@@ -303,6 +303,9 @@ func TestRequestedDelaysWithoutAJournalDoNotBlockASourceThatDropsItsOverflow(t *
 		if got := handled.Load(); got != messages-256 {
 			t.Errorf("retried %d messages at once, want all but 256", got)
 		}
+		if got := len(s.Log.Lines("level=WARN", "L-DELAY", "message_id=")); got != 10 {
+			t.Errorf("warned about %d single messages, want the rate limit's 10", got)
+		}
 		time.Sleep(2 * time.Minute)
 		s.ShutDown(t)
 		if got := handled.Load(); got != messages {
