@@ -37,6 +37,7 @@ type Local struct {
 	// JustAdded means that the entry was claimed as it was stored; see Past.Claim.
 	JustAdded bool
 	// Probe means that an earlier entry had to wait again for the same destination, and none has succeeded since.
+	// It is false if the entry was claimed before a full quota had time to free.
 	Probe bool
 	// Unsent, if set, counts the delivery until MarkSent is called.
 	Unsent *atomic.Int64

@@ -138,7 +138,7 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	if l.Backlog && !g.failing { // new messages wait until all of a backlog is claimed, so do not wait for results
 		g.grow(2, time.Now())
 	}
-	// A claim that began before the latest refusal says nothing about a topic, because the quota had no time to free.
+	// An entry that is claimed right after a refusal says nothing about its topic, because the quota is still full.
 	rested := time.Since(g.returned) >= g.rest
 	l.Probe = g.probing() && rested || !g.sorting.IsZero()
 	g.needsWorkers = l.Past.Publishes.Empty()
