@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,23 +133,32 @@ func TestBacklogOfASlowKeyDelaysOnlyThatKey(t *testing.T) {
 }
 
 func TestBacklogOfASlowKeyDelaysNoRetryOfAnotherKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newDirectForwarder(t, false, 3*time.Second)
-		work := f.work
-		f.work = func(m *rig.RawMessage) error {
-			if string(m.Value) == "new:b" && m.Attempt() == 1 {
-				return errors.New("busy")
-			}
-			return work(m)
-		}
-		f.start(append(byTopic(), host.LocalRetries(), host.Backoff(host.Constant(time.Minute).Jitter(0)))...)
-		f.rerun(slices.Repeat([]string{"old:a"}, 300))
-		f.Send("new:b")
-		f.After(50 * time.Second)
-		f.Expect("[]", f.published("b"))
-		f.After(30 * time.Second)
-		f.Expect("[new:b]", f.published("b"))
-		f.After(20 * time.Minute)
-		f.Expect("300", len(f.published("a")))
-	})
+	for name, backlog := range map[string][]string{
+		"some fail":          append(slices.Repeat([]string{"flaky:a"}, 20), slices.Repeat([]string{"old:a"}, 280)...),
+		"some claimed later": slices.Repeat([]string{"old:a"}, 1100),
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newDirectForwarder(t, false, 3*time.Second)
+				work, slowUntil := f.work, time.Now().Add(7*time.Minute)
+				f.work = func(m *rig.RawMessage) error {
+					switch {
+					case strings.HasPrefix(string(m.Value), "flaky") && m.Attempt() == 1:
+						return errors.New("busy")
+					case time.Now().Before(slowUntil):
+						return work(m)
+					}
+					return nil
+				}
+				f.start(append(byTopic(), host.LocalRetries(), host.Backoff(host.Constant(3*time.Minute).Jitter(0)))...)
+				f.rerun(backlog)
+				f.After(30 * time.Second)
+				f.Send("flaky:b")
+				f.After(3*time.Minute + 10*time.Second)
+				f.Expect("[flaky:b]", f.published("b"))
+				f.After(2 * time.Minute)
+				f.Expect(fmt.Sprint(len(backlog)), len(f.published("a")))
+			})
+		})
+	}
 }

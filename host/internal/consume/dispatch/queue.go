@@ -42,6 +42,8 @@ type job struct {
 	fetchedToProbe bool
 	// inCatchUp means that the job arrived while new messages waited for a backlog; see catchup.go.
 	inCatchUp bool
+	// behindCatchUp means that the job has joined its key's backlog behind such a job.
+	behindCatchUp bool
 }
 
 type jobExtra struct {
@@ -72,6 +74,7 @@ type keyWait struct {
 // pushBacklog queues a job behind the key's owner. If the owner is known to be stuck, the job counts as
 // waiting at once. Otherwise it would delay other keys for another stream.StuckAfter.
 func (k *key) pushBacklog(j job) {
+	j.behindCatchUp = k.backlog.len() > 0 && k.backlog.first().inCatchUp
 	k.backlog.push(j)
 	switch {
 	case k.wait.long:
@@ -207,8 +210,8 @@ func (q *queue) countDue(j job, change int) {
 	}
 }
 
-// storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung handler,
-// and those of a catch-up, because counting them would stop the retries of all other keys from being claimed.
+// storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung handler
+// or with a catch-up's jobs, because counting them would stop the retries of all other keys from being claimed.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
@@ -218,7 +221,7 @@ func (q *queue) storedInBacklogs() (n int) {
 			continue
 		}
 		for _, j := range k.backlog.items[k.backlog.head:] {
-			if j.item.Origin == stream.FromStoredRetry && !j.inCatchUp {
+			if j.item.Origin == stream.FromStoredRetry && !j.inCatchUp && !j.behindCatchUp {
 				n++
 			}
 		}
