@@ -4,6 +4,7 @@ package handlers_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -250,6 +251,23 @@ func TestMessagesForAFailingDestinationLeaveMemoryForOthers(t *testing.T) {
 		r.Serve(t)
 		r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 		r.Send(large("waits"), large("waits"), large("waits"), large("other"))
+		r.After(10 * time.Second)
+		r.Expect("1", r.Acked())
+	})
+}
+
+func TestRefusedDeadLettersLeaveMemoryForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTightRig(t, hosttest.Queue(), false)
+		host.Handle(r.Declare(), func(_ context.Context, m *rig.RawMessage) error {
+			if textOf(m) == "fails" {
+				return errors.New("unknown order")
+			}
+			return nil
+		}, host.MaxAttempts(1), host.DeadLetterTo(r.In.To("dead")))
+		r.Serve(t)
+		r.Broker.FailPublishes("dead", hosttest.Unavailable, hosttest.Always)
+		r.Send(large("fails"), large("fails"), large("fails"), large("other"))
 		r.After(10 * time.Second)
 		r.Expect("1", r.Acked())
 	})

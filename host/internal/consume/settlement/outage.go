@@ -275,8 +275,16 @@ func (d *sends) followsStored() bool {
 // destination recovers. The lock is held.
 func (e *Executor) MarkRefused() {
 	for _, s := range e.active {
-		d, ok := s.waiter.current.(*sends)
-		if ok && d.queued.Load() && d.inOutage.Refuge != fate.WaitInJournal && d.outage().blame == fate.BlameDestination {
+		var o outage
+		switch w := s.waiter.current.(type) {
+		case *sends:
+			if w.queued.Load() && w.inOutage.Refuge != fate.WaitInJournal {
+				o = w.outage()
+			}
+		case *copyWait:
+			o = e.outageOf(core.Destination{Endpoint: s.run.copy.Endpoint, Name: s.run.copy.Out.Message.Name}, true)
+		}
+		if o.blame == fate.BlameDestination && s.item != nil {
 			s.item.MarkWaiting()
 		}
 	}

@@ -41,6 +41,8 @@ var knownSeeds = []knownSeed{
 	{seed: 614362639, run: simulate},
 	// A message that always fails shares every batch with two others, under a Timeout.
 	{seed: 515275589, run: simulate},
+	// Under a tiny memory budget and without a journal, a full queue refuses the dead letters.
+	{seed: 821992820, run: simulate},
 
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
