@@ -43,6 +43,8 @@ var knownSeeds = []knownSeed{
 	{seed: 515275589, run: simulate},
 	// Under a tiny memory budget and without a journal, a full queue refuses the dead letters.
 	{seed: 821992820, run: simulate},
+	// A paused replica without a journal keeps a local retry, while another replica idles.
+	{seed: 727350496, run: simulate},
 
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
@@ -53,6 +55,9 @@ var knownSeeds = []knownSeed{
 	// Without a journal, a message whose dead letter is refused can go to another replica each minute. Each reports
 	// a problem, but a stall for only 15 seconds.
 	{seed: 500363, run: simulateLossy, open: `^problem: nothing has progressed .* no host reports a stall`},
+	// No new message arrives while a circuit is open, so the due retries probe in turn. One uses its last attempt,
+	// although a message that a move has stored has never run.
+	{seed: 821998593, run: simulateMoves, open: `^probed last: `},
 }
 
 func TestKnownSeeds(t *testing.T) {

@@ -328,18 +328,19 @@ func (x *excuses) timesElsewhere(wait history.Wait, due time.Duration) (spans []
 	}
 	for _, f := range w.injected {
 		if f.kind == pause && !f.hits(wait.Process) {
-			stopped(history.Span{From: f.from, To: f.ended}, !w.waitsForSnooze(w.byName[name]))
+			stopped(history.Span{From: f.from, To: f.ended}, !w.waitsInMemory(w.byName[name]))
 		}
 	}
 	return spans
 }
 
-// waitsForSnooze reports whether a handler has snoozed m, or an earlier message that holds m's key. Such a message
-// has started, so a paused replica keeps it.
-func (w *world) waitsForSnooze(m message) bool {
+// waitsInMemory reports whether m, or an earlier message that holds m's key, is snoozed or has a local retry without
+// a journal. Only that replica knows the message's counts, so it keeps the message during a pause.
+func (w *world) waitsInMemory(m message) bool {
+	retriesInMemory := w.Route == "local" && w.Journal == "none"
 	return slices.ContainsFunc(w.messages[:m.offset+1], func(other message) bool {
 		f := w.failures[other.name()]
-		return f != nil && f.snoozed && (other.offset == m.offset || w.holdsKeys() && other.key == m.key)
+		return f != nil && (f.snoozed || retriesInMemory) && (other.offset == m.offset || w.holdsKeys() && other.key == m.key)
 	})
 }
 
