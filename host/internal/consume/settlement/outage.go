@@ -271,8 +271,8 @@ func (d *sends) followsStored() bool {
 	return d.behind.Load() != nil && d.state != sendsReassigned && d.s.item.Void() != fate.VoidReturns
 }
 
-// MarkRefused calls stream.Item.MarkWaiting for the deliveries that stay in memory until a failing
-// destination recovers. The lock is held.
+// MarkRefused calls stream.Item.MarkWaiting for the deliveries that wait in memory because a destination
+// refuses their publish or copy. The lock is held.
 func (e *Executor) MarkRefused() {
 	for _, s := range e.active {
 		var o outage
