@@ -234,6 +234,9 @@ func (c *cluster) record(m *member, event string, value int) {
 	case eventKill:
 		c.trapped, m.struck, m.job, m.retrying = m, time.Now(), value, c.fault.trap == inRetry && c.fault.kind != shutDown
 		c.addFault(c.fault.event(), m.process.Pid, "("+c.fault.String()+")")
+	case eventStartedEarlier: // repeat the freeze's events, now that the history has the run
+		c.jobs.addFault(history.Frozen, m.process.Pid, "(before the start of "+messageName(value)+" was reported)")
+		c.jobs.addFault(history.Thawed, m.process.Pid, "")
 	default:
 		c.jobs.record(m.process.Pid, event, value)
 		for _, victim := range c.members {

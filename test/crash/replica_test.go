@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -140,7 +141,7 @@ func (r *runningReplica) newHost() *host.Host {
 	jobs := source.Subscription(r.topic(jobsTopic), host.Options(r.JobOptions))
 	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
 	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
-		r.events.report(eventStarted, m.Value)
+		r.reportStart(m.Value)
 		r.reach(m.Attempt() > 1, inRetry, m.Value)
 		return s.handle(r.events, m)
 	}, s.rules(h)...)
@@ -151,6 +152,19 @@ func (r *runningReplica) newHost() *host.Host {
 	host.Handle(payments, r.book, host.Inbox(), host.Publishes(r.receipts),
 		host.Workers(workers), host.LocalRetries(), host.MaxAttempts(s.MaxAttempts), host.StoreDeadLetters())
 	return h
+}
+
+// eventStartedEarlier means that a freeze came between the start of a job's handler and the report of that start.
+const eventStartedEarlier = "started-earlier"
+
+// reportStart reports that a job's handler has started. The report shares a pipe with that of a trap, so it can wait
+// behind it and arrive after the freeze. The history must still show that the run began before.
+func (r *runningReplica) reportStart(id int) {
+	began := time.Now()
+	r.events.report(eventStarted, id)
+	if time.Since(began) > pastLease/2 {
+		r.events.report(eventStartedEarlier, id)
+	}
 }
 
 // book handles a payment. It writes its row and publishes its receipt before failing, so there is work to roll back.
