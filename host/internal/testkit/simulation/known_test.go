@@ -58,6 +58,9 @@ var knownSeeds = []knownSeed{
 	// No new message arrives while a circuit is open, so the due retries probe in turn. One uses its last attempt,
 	// although a message that a move has stored has never run.
 	{seed: 821998593, run: simulateMoves, open: `^probed last: `},
+	// A subscription fails during a broker outage, and waits out its reopening delay after the reconnect. For those
+	// 30 seconds at most, the host reports a critical problem, but no stall.
+	{seed: 563106756, run: simulate, open: `^waited: |^problem: nothing has progressed .* no host reports a stall`},
 }
 
 func TestKnownSeeds(t *testing.T) {
