@@ -37,7 +37,11 @@ const defaultPartitions = 3
 
 var (
 	security kafkabroker.Security
-	broker   = daemon.Shared{Setup: kafkabroker.Config{Partitions: defaultPartitions, Security: &security}.Setup}
+	broker   = daemon.Shared{Setup: kafkabroker.Config{
+		Partitions: defaultPartitions, Security: &security,
+		// No test restarts this broker. With a short session, a busy machine makes its controller fence it.
+		Properties: []string{"broker.session.timeout.ms=120000"},
+	}.Setup}
 )
 
 func TestMain(m *testing.M) {

@@ -207,8 +207,8 @@ func TestSchemaSurvivesRetriesDeadLettersExportsAndReplays(t *testing.T) {
 	s.Stop()
 }
 
+// This test runs alone, because the plugin uses the cached schema if a busy admin API takes five seconds to answer.
 func TestReusedVersionIsNotReadWithTheCachedSchema(t *testing.T) {
-	t.Parallel()
 	for name, remove := range map[string]func(*shop){
 		"topic": func(s *shop) { s.b.Delete(s.topic("t")) },
 		"schema": func(s *shop) {
