@@ -160,6 +160,17 @@ func TestIntegrationTierLeavesOutPackagesWithoutTaggedTests(t *testing.T) {
 	wantRun(t, 0, ` integration \./test/docs\n`, "./test.sh", "integration")
 }
 
+func TestIntegrationTierRunsPostgreSQLApartFromOtherBrokers(t *testing.T) {
+	fakeProgram(t, "go", `case $1 in
+		list) for dir in test/crash plugins/postgres plugins/pulsar host/pgjournal; do echo "$PWD/$dir"; done ;;
+		test) echo "$@" ;;
+		esac`)
+	t.Setenv("GO", "go")
+	t.Setenv("TESTED_MODULES", "")
+	const runs = ` integration \./plugins/pulsar\n.* integration \./test/crash\n.* integration \./plugins/postgres \./host/pgjournal\n`
+	wantRun(t, 0, runs, "./test.sh", "integration")
+}
+
 func TestIntegrationTierRunsOnlyTaggedTests(t *testing.T) {
 	script, err := filepath.Abs("testexec.sh")
 	check(t, err)

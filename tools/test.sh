@@ -8,13 +8,18 @@ tier=$1
 shift
 go=${GO:-go}
 
+# Four packages run at once even on two cores, because tests often wait. The brokers of four packages
+# would overload such a machine.
+at_once=4
+[ "$tier" != integration ] || at_once=2
+
 # Results are never cached, because Go's test cache does not notice a change in the programs that
-# tests build. Four packages run at once even on two cores, because tests often wait.
-flags=(-count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
+# tests build.
+flags=(-count=1 -timeout 45m -p "$at_once" -toolexec "'$PWD/tools/toolexec.sh'")
 
 # The packages that take longest, or mostly wait, start first so that none is left to run alone.
 if [ "$tier" = default ]; then
-	everything=(./host/test/... ./internal/testkit/faulty ./cmd/longshore ./test/docs ./plugins/... ./test/... ./...)
+	everything=(./host/test/... ./host/internal/testkit/simulation ./internal/testkit/faulty ./cmd/longshore ./test/docs ./plugins/... ./test/... ./...)
 	export LINK_CACHE=$PWD/.cache/tests
 else
 	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./test/examples ./examples/... ./test/... ./host/... ./...)
@@ -56,18 +61,27 @@ if [ $# = 0 ]; then
 	# Compile the product first. Tests that build programs would otherwise each do that at the same time.
 	CGO_ENABLED=0 GOGC=400 "$go" list -export ./... >/dev/null
 fi
-packages=()
+
+# Linux can share the CPU among sessions (autogroup), and each PostgreSQL backend is a session. So the
+# packages that keep many backends busy run apart, or other brokers would get too little CPU to start.
+packages=
+crash=
+databases=
 modules=
 for argument; do
 	if [[ " $TESTED_MODULES " = *" $argument "* ]]; then
 		modules+=" $argument"
-	else
-		packages+=("$argument")
+		continue
 	fi
+	case "$tier $argument" in
+	'integration ./test/crash') crash=$argument ;;
+	'integration ./plugins/postgres' | 'integration ./host/pgjournal') databases+=" $argument" ;;
+	*) packages+=" $argument" ;;
+	esac
 done
-if [ ${#packages[@]} -gt 0 ]; then
-	"$go" test -C . "${flags[@]}" "${packages[@]}" | tee -a "$log" || status=1
-fi
+for group in "$packages" "$crash" "$databases"; do
+	[ -z "$group" ] || "$go" test -C . "${flags[@]}" $group | tee -a "$log" || status=1
+done
 # The nested modules have one package each, so they run side by side.
 if [ -n "$modules" ]; then
 	printf '%s\n' $modules | xargs -P 4 -I {} "$go" test -C {} "${flags[@]}" ./... | tee -a "$log" || status=1

@@ -69,7 +69,7 @@ func setup(t *testing.T, partitions int32) *fixture {
 
 func setupOn(t *testing.T, server *daemon.Server, partitions int32) *fixture {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*waittest.Timeout) // two thirds are for a broker's restart
 	t.Cleanup(cancel)
 	f := &fixture{T: t, ctx: ctx, name: rand.Text(), settings: settings.Settings{Brokers: server.URL}}
 	f.client = f.newClient()
