@@ -147,9 +147,11 @@ lint: lint-web lint-python lint-manifest lint-windows ## run golangci-lint (on i
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
 	sed 's/\[\[.Program]]/plugin/' cmd/longshore/internal/scaffold/template/.github/workflows/ci.yml.tmpl | $(call tool,actionlint,tools/actionlint) -
 
+# The linter needs only the types of the compiled packages. With -trimpath, all checkouts share them.
 .PHONY: lint-windows
 lint-windows: ## the part of lint that checks the code and its tests as they compile for Windows
-	lint=$(call tool,golangci-lint) && GOOS=windows $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run ./...
+	lint=$(call tool,golangci-lint) && GOFLAGS="$$GOFLAGS -trimpath '-gcflags=all=-N -l -dwarf=false'" \
+		GOOS=windows $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run ./...
 
 .PHONY: lint-python
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python examples (needs python3 with venv)
