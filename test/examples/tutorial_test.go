@@ -30,7 +30,7 @@ var (
 	// instruction matches a code block, a bold request to start or stop the shop, or a Go file's name.
 	instruction = regexp.MustCompile(codeBlock.String() + `|\*\*(\w+) the shop\*\*( in terminal 4)?|` + "`(\\w+\\.go)`")
 	// query matches read-only commands. They are polled, because their output may take a moment to change.
-	query = regexp.MustCompile(` list |/metrics |/stock$`)
+	query = regexp.MustCompile(` list\b|/metrics |/stock$`)
 	// goRun matches the command that starts the shop, and the variables before it.
 	goRun = regexp.MustCompile(`(.*)go run \.`)
 )
