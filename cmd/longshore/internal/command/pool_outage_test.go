@@ -91,7 +91,7 @@ func TestNoCallWaitsForAStartDuringAnOutage(t *testing.T) {
 
 func TestOutageEndsWhateverElseTheReadingProcessDoes(t *testing.T) {
 	for name, then := range map[string]string{
-		"fills its standard output first": `dd if=/dev/zero bs=1024 count=256`,
+		"fills its standard output first": `dd if=/dev/zero bs=1024 count=256; echo`,
 		"exits after the space":           `rm down; dd bs=1 count=1; exit 3`,
 	} {
 		t.Run(name, func(t *testing.T) {
