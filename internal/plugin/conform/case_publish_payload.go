@@ -83,9 +83,13 @@ func (t *Trial) checkPayloadSize(n int) {
 		payload[0] = 0xff
 	}
 	sent := pub.PublishAndWait(Outgoing(core.Message{Name: name, Payload: payload})...)[0]
+	tooLarge := int64(n) > maxPayload(t.Info)
+	// Until it is read, the payload may fill a queue, which then rightly refuses the next message.
+	if sent.Receipt.Status == frame.ReceiptConfirmed && !tooLarge && len(c.Arrivals(1)) == 0 {
+		t.Fatalf("a payload of %d bytes was CONFIRMED, but did not arrive within %v", n, t.Subject.Wait)
+	}
 	followUp := t.Messages(name, 1, 0)
 	pub.MustPublish(Outgoing(followUp...)...)
-	tooLarge := int64(n) > maxPayload(t.Info)
 	fault := sent.Receipt.Fault
 	switch status := sent.Receipt.Status; {
 	case status == frame.ReceiptConfirmed && tooLarge && t.Info.Publishing.Compresses:
