@@ -35,7 +35,7 @@ var grantsBlock string
 
 // oldestCompatible gives, for each version of the database schema, the oldest schema version that a plugin
 // may have been built for and still work with it.
-var oldestCompatible = []int{1, 1, 1, 1}
+var oldestCompatible = []int{1, 1, 1, 1, 1}
 
 // migrationScript is a single statement, so it is atomic with any tool. The annotations keep goose
 // from splitting it. The advisory lock's number spells "longqueu". The format arguments are the latest

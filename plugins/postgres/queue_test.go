@@ -52,9 +52,11 @@ func newQueue(c client, topic string) queue {
 }
 
 // publish publishes one message for each key. The payloads are the numbers first, first+1, and so on.
+// Like the plugin, it passes NULL for no delay.
 func (q queue) publish(first int, keys []string, delay time.Duration) {
 	q.Helper()
-	q.exec("SELECT publish($1, $2 + i - 1, key, delay => $4) FROM unnest($3::text[]) WITH ORDINALITY u (key, i)", q.topic, first, keys, delay)
+	const query = "SELECT publish($1, $2 + i - 1, key, delay => nullif($4::interval, '0')) FROM unnest($3::text[]) WITH ORDINALITY u (key, i)"
+	q.exec(query, q.topic, first, keys, delay)
 }
 
 func (q queue) claim(ordered bool, room int, lease time.Duration) (all []leased, more bool) {
@@ -145,6 +147,36 @@ func TestMoreDelayedMessagesThanRoomAreAllDelivered(t *testing.T) {
 	q.expectDrained(2, "[]")
 	q.advance(time.Hour)
 	q.expectDrained(2, "[1 2 3 4 5]")
+}
+
+// A claim reads the clock first, so it can see messages that were published after that reading.
+func TestZeroDelayKeepsKeyOrderDuringAClaim(t *testing.T) {
+	f := newFixture(t)
+	q := newQueue(f.newClient(), "t")
+	q.expectDrained(1, "[]") // compiles the functions, which would otherwise wait for the lock before they start
+	pid := value[string](q.client, "SELECT pg_backend_pid()::text")
+	blocker := f.newClient()
+	blocker.exec("BEGIN; LOCK deliveries")
+	var claiming sync.WaitGroup
+	defer claiming.Wait()
+	defer blocker.exec("COMMIT")
+	claiming.Go(func() {
+		t.Run("consumer", func(t *testing.T) {
+			q.reporter = t
+			q.expectDrained(1, "[1 2 3]")
+		})
+	})
+	f.awaitRows("SELECT count(*) FROM pg_locks WHERE pid = "+pid+" AND NOT granted", "(1)")
+	f.db.exec("SELECT publish('t', 1, 'k', delay => '0'), publish('t', 2, 'k', delay => '0'), publish('t', 3, 'k')")
+}
+
+// PostgreSQL compares this interval as equal to zero, although it adds five or six days to a date.
+func TestDelayFollowsTheCalendar(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.exec("SELECT publish('t', 1, delay => '1 year -360 days')")
+	q.expectDrained(1, "[]")
+	q.advance(7 * 24 * time.Hour)
+	q.expectDrained(1, "[1]")
 }
 
 func TestExpiredLeaseCannotBeExtendedOnceAnotherClaimHasItsKey(t *testing.T) {

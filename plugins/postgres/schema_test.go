@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-const latestVersion = 4
+const latestVersion = 5
 
 // expectDialFault checks that connecting fails permanently, and returns the fault's text.
 func (f *fixture) expectDialFault(code core.FaultCode, text string) string {
