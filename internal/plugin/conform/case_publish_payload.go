@@ -84,8 +84,9 @@ func (t *Trial) checkPayloadSize(n int) {
 	}
 	sent := pub.PublishAndWait(Outgoing(core.Message{Name: name, Payload: payload})...)[0]
 	tooLarge := int64(n) > maxPayload(t.Info)
+	mayFit := !tooLarge || t.Info.Publishing.Compresses
 	// Until it is read, the payload may fill a queue, which then rightly refuses the next message.
-	if sent.Receipt.Status == frame.ReceiptConfirmed && !tooLarge && len(c.Arrivals(1)) == 0 {
+	if sent.Receipt.Status == frame.ReceiptConfirmed && mayFit && len(c.Arrivals(1)) == 0 {
 		t.Fatalf("a payload of %d bytes was CONFIRMED, but did not arrive within %v", n, t.Subject.Wait)
 	}
 	followUp := t.Messages(name, 1, 0)
