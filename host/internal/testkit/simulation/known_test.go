@@ -61,6 +61,9 @@ var knownSeeds = []knownSeed{
 	// A subscription fails during a broker outage, and waits out its reopening delay after the reconnect. For those
 	// 30 seconds at most, the host reports a critical problem, but no stall.
 	{seed: 563106756, run: simulate, open: `^waited: |^problem: nothing has progressed .* no host reports a stall`},
+	// A replica's retry copies time out while it is cut off, and reach the old broker after a move has drained it.
+	// The journal kept both messages and they run, but the move finishes with their duplicates on the old broker.
+	{seed: 843934850, run: simulateMoves, open: `^(stranded: |problem: the move has finished, and left |problem: nothing has progressed .* while )(d1|b2) `},
 }
 
 func TestKnownSeeds(t *testing.T) {
