@@ -10,6 +10,7 @@ tool (
 	google.golang.org/protobuf/cmd/protoc-gen-go
 )
 
+// Each tool is at its latest release. Its libraries stay at the versions that it was released with.
 require (
 	4d63.com/gocheckcompilerdirectives v1.4.0 // indirect
 	4d63.com/gochecknoglobals v0.2.2 // indirect

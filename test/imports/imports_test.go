@@ -88,6 +88,7 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 		"plugins/(postgres|sqs)$": {"host/...", "plugins/postgres/settings", "plugins/sqs/settings"},
 		"pgx":                     {"plugins/postgres/settings"},
 		"github.com/aws/":         {"cmd/longshore", "host/...", "pluginapi/...", "plugins/sqs/settings"},
+		"pulsar-client-go":        {"cmd/longshore", "host/...", "pluginapi/...", "plugins/pulsar/settings"},
 		"service/(sqs|sns)$":      {"plugins/kafka/..."},
 	} {
 		deps := linked(t, folders...)

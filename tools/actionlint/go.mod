@@ -4,6 +4,7 @@ go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 
+// Each tool is at its latest release. Its libraries stay at the versions that it was released with.
 require (
 	github.com/bmatcuk/doublestar/v4 v4.10.0 // indirect
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
