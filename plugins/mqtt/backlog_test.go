@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// backlog is a journal full of due retries for the topic "orders", plus a broker with default queue limits.
+// backlog is a journal full of due retry copies for the topic "orders", plus a broker with default queue limits.
 type backlog struct {
 	t      *testing.T
 	broker *mosquitto.Broker
@@ -52,7 +52,7 @@ func newBacklog(t *testing.T, n int) *backlog {
 			Message: core.Message{Payload: []byte(strconv.Itoa(i)), Headers: servicetest.Headers(core.CountHeader, "1")},
 		}})
 	}
-	j := b.open()
+	j := servicetest.OpenJournal(t, b.path)
 	if _, err := j.Write(t.Context(), batch); err != nil {
 		t.Fatal(err)
 	}
@@ -62,18 +62,9 @@ func newBacklog(t *testing.T, n int) *backlog {
 	return b
 }
 
-func (b *backlog) open() *journal.Journal {
-	b.t.Helper()
-	j, err := journal.Open(b.path)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return j
-}
-
 // service returns a service with a persistent session, and its journal. The handler calls onMessage.
 func (b *backlog) service(onMessage func(retry bool)) (*servicetest.Service, *journal.Journal) {
-	j := b.open()
+	j := servicetest.OpenJournal(b.t, b.path)
 	s := servicetest.New(b.t, host.WithJournal(j))
 	s.CloseAtExit(j)
 	set := persistent(settingsFor(b.broker.URL(), clientID))
@@ -86,7 +77,7 @@ func (b *backlog) service(onMessage func(retry bool)) (*servicetest.Service, *jo
 			b.handled.Add(1)
 		}
 		return nil
-	}, host.MaxAttempts(3))
+	}, host.RetryTo(in.To(b.broker.Name("orders"))))
 	return s, j
 }
 
@@ -174,14 +165,13 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 // because another group member may receive the retry. Explain must describe both cases.
 func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
-	b := newBacklog(t, 0)
+	b := shared.For(t)
 	for group, want := range map[string]string{"": "until they are handled", "workers": "rate limited"} {
-		j := b.open()
-		s := servicetest.New(t, host.WithJournal(j))
-		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor(b.broker.URL(), clientID)))
-		s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{Group: group})), servicetest.Always(nil), host.Backoff(host.Constant(time.Second)))
+		s := servicetest.New(t)
+		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor(b.URL(), clientID)))
+		s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{Group: group})), servicetest.Always(nil), host.RetryTo(in.To("orders")))
 		tables, err := s.Explain(t.Context())
-		if err != nil || j.Close() != nil {
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := fmt.Sprint(tables[0]); !strings.Contains(got, want) || !strings.Contains(got, "multiply") {

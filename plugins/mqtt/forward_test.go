@@ -6,14 +6,12 @@ package mqtt_test
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -26,18 +24,13 @@ const hour = 3600
 
 // startGateway starts a service that forwards messages from the filter "in/+" to the topic "out", through a
 // second plugin process. It keeps the order within each topic.
-func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath string) *service {
+func startGateway(t *testing.T, h *servicetest.Service, b *mosquitto.Broker, uplinkURL string) *service {
 	t.Helper()
-	j, err := journal.Open(journalPath)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newServiceWith(t, b, host.WithJournal(j), persistentSession)
-	s.CloseAtExit(j)
+	s := attach(t, h, b, persistentSession)
 	uplink := s.Endpoint("uplink", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(uplinkURL, b.Name("uplink")))
 	host.Handle[[]byte](s.subscriptionWith("in/+", settings.SubscribeOptions{Filter: true, RetainAsPublished: true}), nil,
 		host.Forward(uplink.To(b.Name("out")), host.ForwardMessageOptions(settings.PublishOptions{AsReceived: true})),
-		host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder(), host.MaxAttempts(2), host.StoreDeadLetters())
+		host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder())
 	s.Start()
 	return s
 }
@@ -56,7 +49,7 @@ func TestForwardKeepsRetainAndExpiry(t *testing.T) {
 	b := shared.For(t)
 	out := b.Subscribe(1, []string{"out"}, "--retain-as-published")
 	b.Publish(mosquitto.Message{Topic: "in/a", Payload: []byte("earlier"), QoS: 1, Retain: true})
-	s := startGateway(t, b, b.URL(), filepath.Join(t.TempDir(), "journal.db"))
+	s := startGateway(t, servicetest.New(t), b, b.URL())
 	b.Publish(
 		mosquitto.Message{Topic: "in/a", Payload: []byte("live"), QoS: 1, Retain: true, Expiry: hour},
 		mosquitto.Message{Topic: "in/a", Payload: []byte("plain"), QoS: 1},
@@ -69,10 +62,10 @@ func TestForwardKeepsRetainAndExpiry(t *testing.T) {
 func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
 	t.Parallel()
 	const shortExpiry = 5 // seconds
-	b, path := shared.For(t), filepath.Join(t.TempDir(), "journal.db")
+	b := shared.For(t)
 	out := b.Subscribe(1, []string{"out"}, "--retain-as-published")
 	uplink := proxy.Start(t, b.Address())
-	s := startGateway(t, b, uplink.URL(), path)
+	s := startGateway(t, servicetest.New(t), b, uplink.URL())
 	uplink.Refuse()
 	uplink.Cut()
 	// The first message of each topic is parked in the journal. Later ones are held to keep the order.
@@ -88,7 +81,7 @@ func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
 	s.Stop()
 	<-expired // wait in real time, because the plugin runs in another process
 
-	s = startGateway(t, b, b.URL(), path)
+	s = startGateway(t, s.Successor(), b, b.URL())
 	got := out.Messages(2)
 	servicetest.Expect(t, "forwards", retainAndExpiry(got), "held retain=true expiry=1h", "stored retain=true expiry=1h")
 	for _, m := range got {

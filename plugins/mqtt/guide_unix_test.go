@@ -91,7 +91,7 @@ func TestGuideFirstSteps(t *testing.T) {
 			return errors.New("no address")
 		}
 		return nil
-	}, host.Forward(broker.To("addresses")), host.MaxAttempts(3), host.DeadLetterTo(broker.To("dead/orders")))
+	}, host.Forward(broker.To("addresses")), host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(broker.To("dead/orders")))
 	s.Start()
 	watch := guideScript(t, b, "watch.sh")
 	b.Await(2, "Sending SUBACK")
@@ -121,7 +121,7 @@ func TestGuideAsk(t *testing.T) {
 	office := guideEndpoint(t, s, b, "office")
 	host.HandleReply(office.Subscription("harbour/berths"), func(_ context.Context, m *host.Message[guideQuestion]) (guideAnswer, error) {
 		return guideAnswer{"a berth for " + m.Value.Ship}, nil
-	}, host.MaxAttempts(2))
+	})
 	s.Start()
 	if got, want := guideScript(t, b, "ask.sh").line(), `{"Berth":"a berth for Thalia"}`; got != want {
 		t.Errorf("ask.sh prints %q, want %q", got, want)
@@ -151,7 +151,7 @@ func TestGuideGroupMembersShareMessages(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	s := servicetest.New(t)
 	workers := guideEndpoint(t, s, b, "worker")
-	s.Handle(workers.Subscription("orders", host.Options(settings.SubscribeOptions{Group: "workers"})), servicetest.Always(nil), host.MaxAttempts(2))
+	s.Handle(workers.Subscription("orders", host.Options(settings.SubscribeOptions{Group: "workers"})), servicetest.Always(nil))
 	s.Start()
 	share := guideScript(t, b, "share.sh")
 	b.Await(2, "Sending SUBACK")

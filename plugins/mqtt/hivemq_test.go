@@ -41,7 +41,8 @@ func TestHiveMQ(t *testing.T) {
 
 	t.Run("Latin-1 text is retried and dead-lettered", func(t *testing.T) {
 		s, in := persistentService(t, url)
-		s.Handle(in.Subscription("latin"), servicetest.Always(errors.New("no")), host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
+		s.Handle(in.Subscription("latin"), servicetest.Always(errors.New("no")),
+			host.MaxAttempts(2), servicetest.QuickBackoff(), host.RetryTo(in.To("latin")), host.DeadLetterTo(in.To("dead")))
 		peer := connectAs(t, url, "")
 		dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 		s.Start()

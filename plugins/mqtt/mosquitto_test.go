@@ -37,12 +37,25 @@ type service struct {
 // newService returns a service that has no handlers yet.
 func newService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
 	t.Helper()
-	return newServiceWith(t, b, host.WithDrainLimit(servicetest.Timeout), changes...)
+	return attach(t, servicetest.New(t, host.WithDrainLimit(servicetest.Timeout)), b, changes...)
 }
 
-func newServiceWith(t *testing.T, b *mosquitto.Broker, option host.Option, changes ...func(*settings.Settings)) *service {
+// newLossyService is like newService, for a test of the rules of a lossy subscription without a journal.
+func newLossyService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t, option), t: t, b: b}
+	return attach(t, servicetest.NewLossy(t, host.WithDrainLimit(servicetest.Timeout)), b, changes...)
+}
+
+// successor returns the service that replaces s after a restart.
+func (s *service) successor(changes ...func(*settings.Settings)) *service {
+	s.t.Helper()
+	return attach(s.t, s.Successor(), s.b, changes...)
+}
+
+// attach gives h an endpoint at b.
+func attach(t *testing.T, h *servicetest.Service, b *mosquitto.Broker, changes ...func(*settings.Settings)) *service {
+	t.Helper()
+	s := &service{Service: h, t: t, b: b}
 	set := settingsFor(b.URL(), b.Name(clientID))
 	for _, change := range changes {
 		change(&set)
@@ -139,9 +152,9 @@ func (s *service) kill() {
 }
 
 // expectRedelivery checks that the next service with the same client id receives the message "x" again.
-func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
+func expectRedelivery(t *testing.T, stopped *service, qos int) {
 	t.Helper()
-	s := newService(t, b, persistentSession)
+	s := stopped.successor(persistentSession)
 	s.Handle(s.subscription("t", qos), func(m *host.Message[[]byte]) error {
 		if m.Header("mqtt-redelivered") != "true" {
 			t.Errorf("not marked as redelivered: %v", m.Headers())
@@ -155,9 +168,9 @@ func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
 
 // expectNoRedelivery checks that the next service with the same client id receives
 // only new messages.
-func expectNoRedelivery(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings)) {
+func expectNoRedelivery(t *testing.T, stopped *service, session func(*settings.Settings)) {
 	t.Helper()
-	s := newService(t, b, session)
+	s := stopped.successor(session)
 	s.Handle(s.subscription("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.put("t", "new", 1)

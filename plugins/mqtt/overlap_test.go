@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -21,16 +22,16 @@ type merged struct {
 	x, y   chan error
 }
 
-func newMerged(t *testing.T) *merged {
+// newMerged starts the service. The rules are for the handler that waits on x.
+func newMerged(t *testing.T, rules ...host.Rule) *merged {
 	t.Helper()
 	m := &merged{Service: servicetest.New(t), broker: embed(t, false), x: make(chan error), y: make(chan error)}
 	m.p = proxy.Start(t, m.broker.address)
 	set := settings.Settings{URL: settings.URL(m.p.URL()), ClientID: clientID}
 	persistentSession(&set)
 	in := m.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, set)
-	m.Handle(in.Subscription("a/b"), func(*host.Message[[]byte]) error { return <-m.x }, m.RecordSettlements())
-	m.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true})), func(*host.Message[[]byte]) error { return <-m.y },
-		host.RetryTo(in.To("r")))
+	m.Handle(in.Subscription("a/b"), func(*host.Message[[]byte]) error { return <-m.x }, append(rules, m.RecordSettlements())...)
+	m.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true})), func(*host.Message[[]byte]) error { return <-m.y })
 	m.Start()
 	m.broker.publish("a/b", "x")
 	servicetest.Expect(t, "runs", m.AwaitStarted(2), "a/b 1 x", "a/b 1 x")
@@ -72,7 +73,7 @@ func TestMergedPacketIsAckedOnlyWhenBothHandlersAck(t *testing.T) {
 
 func TestCopyOfMergedPacketReachesBothHandlers(t *testing.T) {
 	t.Parallel()
-	m := newMerged(t)
+	m := newMerged(t, host.RetryTo(core.Destination{Name: "a/b"}))
 	m.x <- host.RetryAfter(time.Millisecond, nil)
 	m.y <- nil
 	servicetest.Expect(t, "runs of the copy", m.AwaitStarted(2), "a/b 2 x", "a/b 2 x")
@@ -94,8 +95,7 @@ func TestOverlapWithoutSubscriptionIdentifiersNeedsOwnConnection(t *testing.T) {
 		s := servicetest.New(t)
 		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor("mqtt://"+far.address, clientID))
 		s.Handle(in.Subscription("a/b"), servicetest.Always(nil))
-		s.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true, Connection: connection})), servicetest.Always(nil),
-			host.RetryTo(in.To("r")))
+		s.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true, Connection: connection})), servicetest.Always(nil))
 		return s
 	}
 	refused := service("")

@@ -28,21 +28,21 @@ type held struct {
 }
 
 // hold starts a service and waits until its handler blocks in the first run. Later runs return laterResult.
-func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), laterResult error, rules ...host.Rule) *held {
+func hold(t *testing.T, h *servicetest.Service, b *mosquitto.Broker, session func(*settings.Settings), laterResult error, rules ...host.Rule) *held {
 	t.Helper()
-	h := &held{p: proxy.Start(t, b.Address()), goOn: make(chan error, 1)}
-	h.service = newService(t, b, session, through(h.p))
+	s := &held{p: proxy.Start(t, b.Address()), goOn: make(chan error, 1)}
+	s.service = attach(t, h, b, session, through(s.p))
 	var ran atomic.Bool
-	h.Handle(h.subscription("t", 1), func(*host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 1), func(*host.Message[[]byte]) error {
 		if !ran.Swap(true) {
-			return <-h.goOn
+			return <-s.goOn
 		}
 		return laterResult
 	}, append(rules, host.MaxAttempts(2))...)
-	h.Start()
-	h.put("t", "x", 1)
-	servicetest.Expect(t, "runs", h.AwaitStarted(1), "t 1 x")
-	return h
+	s.Start()
+	s.put("t", "x", 1)
+	servicetest.Expect(t, "runs", s.AwaitStarted(1), "t 1 x")
+	return s
 }
 
 // disconnect cuts the connection and waits until the service logs it. New connections are refused
@@ -63,7 +63,7 @@ func (h *held) reconnect(session string) {
 
 func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	t.Parallel()
-	h := hold(t, mosquitto.Start(t, restartable), persistentSession, nil)
+	h := hold(t, servicetest.New(t), mosquitto.Start(t, restartable), persistentSession, nil, servicetest.QuickBackoff())
 	h.b.Stop()
 	h.b.Configure(mosquitto.Config{Persistent: true, DefaultLimits: true, Users: map[string]string{"ann": "secret"}})
 	h.b.Start()
@@ -73,8 +73,9 @@ func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	h.b.Stop()
 	h.b.Configure(restartable)
 	h.b.Start()
-	servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
+	servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 2 x") // the local retry; the redelivered original must not run too
 	h.Eventually("the service is ready", func() bool { return h.Health().Ready })
+	h.b.Await(1, "Received PUBACK from "+clientID)
 	h.stop()
 	h.expectCodes(nil)
 }
@@ -118,7 +119,7 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 				}
 			}
 			t.Run("session resumes", func(t *testing.T) {
-				h := hold(t, shared.For(t), persistentSession, nil)
+				h := hold(t, servicetest.NewLossy(t), shared.For(t), persistentSession, nil)
 				during(h, "resumed")
 				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
 				h.stop()
@@ -127,7 +128,7 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 				h.expectCodes(nil)
 			})
 			t.Run("new session", func(t *testing.T) {
-				h := hold(t, shared.For(t), cleanSession, nil)
+				h := hold(t, servicetest.NewLossy(t), shared.For(t), cleanSession, nil)
 				during(h, "lost")
 				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 2 x")
 				h.stop()
@@ -140,7 +141,7 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 
 func TestLateAckDoesNotSettleMessageWithSamePacketID(t *testing.T) {
 	t.Parallel()
-	h := hold(t, shared.For(t), cleanSession, host.Leave(), host.Workers(2))
+	h := hold(t, servicetest.New(t), shared.For(t), cleanSession, host.Leave(), host.Workers(2))
 	h.disconnect()
 	h.reconnect("lost")
 	h.b.Await(2, "Sending SUBACK to "+clientID) // wait for the SUBACK, since the plugin logs the reconnect earlier
@@ -282,7 +283,7 @@ func TestRetainedMessageIsNotRepeatedOnReconnect(t *testing.T) {
 	p := proxy.Start(t, b.Address())
 	b.Publish(mosquitto.Message{Topic: "r/1", Payload: []byte("x"), QoS: 1, Retain: true})
 	s := newService(t, b, persistentSession, through(p))
-	s.Handle(s.subscriptionWith("r/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("b")))
+	s.Handle(s.subscriptionWith("r/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil))
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "r/1 1 x")
 	b.Await(1, "Received PUBACK from "+clientID)

@@ -141,7 +141,7 @@ func TestAForbiddenResponseTopicDeadLettersItsRequestAtOnce(t *testing.T) {
 	s := newService(t, b)
 	host.HandleReply(s.subscription("t", 1), func(context.Context, *host.Message[[]byte]) ([]byte, error) {
 		return []byte("pong"), nil
-	}, host.MaxAttempts(10), host.DeadLetterTo(s.to("dead")))
+	}, host.DeadLetterTo(s.to("dead")))
 	reader := connectAs(t, b.URL(), "reader")
 	dead := reader.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 	s.Start()

@@ -83,12 +83,12 @@ func TestForwardCostsNoAttemptAfterATakeover(t *testing.T) {
 	opened(t, settingsFor(to, "out"), pluginapi.Usage{})
 	s.Eventually("the service is not ready", func() bool { return !s.Health().Ready })
 	from.publish("t", "x")
-	s.AwaitStarted(1)
-	s.Cancel()
-	s.ExpectCleanExit()
-
-	d := opened(t, persistent(settingsFor("mqtt://"+from.address, "in")), topics(t, "t"))
-	d.receiveOne(d.subscribe(registration(t, "t", settings.SubscribeOptions{})))
+	s.AwaitRuns(1)
+	s.Stop()
+	if c := s.Health().Endpoints[0].Subscriptions[0].Counters; c.Waited != 1 || c.Retried != 1 {
+		t.Errorf("got %+v, want the message to wait in the journal", c)
+	}
+	servicetest.Expect(t, "dead letters", s.DeadLetters())
 }
 
 // This uses the embedded broker, because Mosquitto 2.0 does not apply its ACL to SUBSCRIBE.

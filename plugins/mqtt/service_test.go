@@ -25,13 +25,13 @@ func persistentService(t *testing.T, url string) (*servicetest.Service, *host.En
 
 func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
 	t.Parallel()
-	for qos, wantAcks := range [][2]int{{0, 0}, {3, 0}, {0, 3}} {
+	for qos, wantAcks := range [][2]int{{0, 0}, {1, 0}, {0, 1}} { // one ack, because the retries are local
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			broker := embed(t, false)
 			p := proxy.Start(t, broker.address)
 			s, in := persistentService(t, p.URL())
 			s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{QoS: new(qos)})),
-				servicetest.Always(errors.New("out of stock")), host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+				servicetest.Always(errors.New("out of stock")), host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(in.To("dead")))
 			peer := connectAs(t, "mqtt://"+broker.address, "peer")
 			dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 			s.Start()
@@ -73,14 +73,14 @@ func TestShutdownHandlesQoS0MessagesBehindAFullWindow(t *testing.T) {
 	t.Parallel()
 	const window = 4
 	broker := embed(t, false)
-	s := servicetest.NewLossless(t)
+	s := servicetest.New(t, host.WithDrainLimit(servicetest.Timeout))
 	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor("mqtt://"+broker.address, clientID)))
 	release := make(chan struct{})
 	s.Handle(in.Subscription("orders", host.Window(window, 1<<20)), func(*host.Message[[]byte]) error {
 		<-release
 		return nil
-	}, host.DeadLetterTo(in.To("dead")))
-	s.Handle(in.Subscription("marker"), servicetest.Always(nil), host.Lossy())
+	})
+	s.Handle(in.Subscription("marker"), servicetest.Always(nil))
 	s.Start()
 	for i := range 2 * window {
 		broker.publish("orders", fmt.Sprint(i))
@@ -104,7 +104,7 @@ func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {
 	t.Parallel()
 	url := "mqtt://" + embed(t, false).address
 	s, in := persistentService(t, url)
-	s.Handle(in.Subscription("orders"), servicetest.Always(errors.New("no")), host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
+	s.Handle(in.Subscription("orders"), servicetest.Always(errors.New("no")), host.MaxAttempts(2), servicetest.QuickBackoff(), host.DeadLetterTo(in.To("dead")))
 	peer := connectAs(t, url, "peer")
 	dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 	s.Start()

@@ -54,7 +54,7 @@ func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 	t.Parallel()
 	for qos, ack := range map[int]string{1: "out PUBACK", 2: "out PUBREC"} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
-			s := newService(t, shared.For(t), persistentSession)
+			s := newLossyService(t, shared.For(t), persistentSession)
 			results := map[string]error{"x": host.Retry(nil)}
 			s.Handle(s.subscription("t", qos, host.Window(1, 1<<20)), func(m *host.Message[[]byte]) error { return results[string(m.Value)] })
 			s.Start()
@@ -65,7 +65,7 @@ func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 				t.Errorf("got packets %q, want an ack of #2 only", s.trace())
 			}
 			s.expectCodes(map[string]int{"L-UNS": 1})
-			expectRedelivery(t, s.b, qos)
+			expectRedelivery(t, s, qos)
 		})
 	}
 }
@@ -82,12 +82,12 @@ func TestCleanSessionLosesUnackedMessagesAndLogsIt(t *testing.T) {
 	if n := len(s.Log.Lines("level=INFO", "does not guarantee redelivery")); n != 1 {
 		t.Errorf("logged %d times, want once:\n%s", n, s.Log)
 	}
-	expectNoRedelivery(t, s.b, cleanSession)
+	expectNoRedelivery(t, s, cleanSession)
 }
 
 func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"t"})
 	s.Handle(s.subscription("t", 1), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
@@ -108,7 +108,7 @@ func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
 
 func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"$share/h/t"})
 	s.Handle(s.subscriptionWith("t", settings.SubscribeOptions{Group: "g"}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(3))
 	s.Start()
@@ -124,7 +124,7 @@ func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 // A delivery's Name is the topic, not the filter, so the retry copy can be published to that name.
 func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	s.Handle(s.subscriptionWith("a/+", settings.SubscribeOptions{Filter: true}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2),
 		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return s.in.To(m.Name), nil }))
 	s.Start()
@@ -138,7 +138,7 @@ func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
 func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
 	t.Parallel()
 	const delay = 100 * time.Millisecond
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	retry, ran := untilAttempt(2, host.RetryAfter(delay, nil)), make(chan time.Time, 2)
 	s.Handle(s.subscription("t", 1), func(m *host.Message[[]byte]) error {
 		ran <- time.Now()
@@ -157,7 +157,7 @@ func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
 
 func TestAttemptLimitWithoutDeadLetterAcks(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1))
 	s.Start()
 	s.put("t", "x", 1)
@@ -169,7 +169,7 @@ func TestAttemptLimitWithoutDeadLetterAcks(t *testing.T) {
 
 func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("dlq/x")))
 	s.Start()
 	s.put("t", "x", 1)
@@ -184,7 +184,7 @@ func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 
 func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	s.Handle(s.subscription("t", 2), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
 	s.put("t", "x", 2)
@@ -193,22 +193,39 @@ func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
 	s.expectInOrder("out PUBLISH t q2 @1", "in PUBCOMP @1", "out PUBREC #1")
 }
 
-func TestRefusedDeadLetterLeavesMessageUnacked(t *testing.T) {
+// onlyTopicT configures a broker that denies every topic but "t".
+var onlyTopicT = mosquitto.Config{DefaultLimits: true, Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t"}}
+
+func TestDeadLetterThatIsDeniedOrUnroutedWaitsInTheJournal(t *testing.T) {
 	t.Parallel()
-	b := mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t"}})
-	s := newServiceWith(t, b, host.WithPublishLimit(time.Second), persistentSession)
+	for name, b := range map[string]*mosquitto.Broker{"denied": mosquitto.Start(t, onlyTopicT), "unrouted": shared.For(t)} {
+		s := newService(t, b, persistentSession)
+		s.Handle(s.subscription("t", 1), servicetest.Always(host.DeadLetter(nil)), host.DeadLetterTo(s.to(name)))
+		s.Start()
+		s.put("t", "x", 1)
+		s.Eventually("the "+name+" dead letter is parked", func() bool { return s.Health().Endpoints[0].Subscriptions[0].Counters.Parked == 1 })
+		s.b.Await(1, "Received PUBACK from "+clientID)
+		s.Cancel()
+		s.ExpectCleanExit()
+	}
+}
+
+func TestRefusedDeadLetterLeavesMessageUnackedWithoutAJournal(t *testing.T) {
+	t.Parallel()
+	b := mosquitto.Start(t, onlyTopicT)
+	s := attach(t, servicetest.NewLossy(t, host.WithPublishLimit(time.Second)), b, persistentSession)
 	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
 	s.Start()
 	s.put("t", "x", 1)
 	s.Eventually("the refusal is logged", func() bool { return s.Log.CountCode("L-COPY") > 0 })
 	s.Cancel()
 	s.Wait()
-	expectRedelivery(t, b, 1)
+	expectRedelivery(t, s, 1)
 }
 
 func TestShutdownPublishesDelayedCopy(t *testing.T) {
 	t.Parallel()
-	s := newService(t, shared.For(t))
+	s := newLossyService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"t"})
 	s.Handle(s.subscription("t", 1), func(*host.Message[[]byte]) error {
 		s.Cancel()
@@ -239,7 +256,7 @@ func TestShutdownSendsEveryAck(t *testing.T) {
 	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
 	s.ExpectCleanExit()
 	s.b.Await(n, "Received PUBACK from "+clientID)
-	expectNoRedelivery(t, s.b, persistentSession)
+	expectNoRedelivery(t, s, persistentSession)
 }
 
 func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
@@ -269,7 +286,7 @@ func TestOverlappingFiltersAckEachPacket(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
 	s.Handle(s.subscription("a/b", 1), servicetest.Always(nil))
-	s.Handle(s.subscriptionWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("r")))
+	s.Handle(s.subscriptionWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil))
 	s.Start()
 	s.put("a/b", "x", 1)
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/b 1 x", "a/b 1 x")

@@ -188,9 +188,14 @@ func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	const n, places = 50, 5
 	b := shared.For(t)
+	var s *service
 	life := func(topics []string, want int, left int) {
 		t.Helper()
-		s := newService(t, b, persistentSession, receiveMaximum(places))
+		if s == nil {
+			s = newService(t, b, persistentSession, receiveMaximum(places))
+		} else {
+			s = s.successor(persistentSession, receiveMaximum(places))
+		}
 		for _, topic := range topics {
 			s.Handle(s.subscription(topic, 1), servicetest.Always(nil))
 		}

@@ -20,7 +20,7 @@ func TestUnreadableUserProperty(t *testing.T) {
 	p := proxy.Start(t, far.address)
 	s := servicetest.New(t)
 	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(p.URL(), clientID))
-	s.Handle(in.Subscription("t"), servicetest.Always(nil), host.OnUndecodable(host.AsDeadLetter), host.DeadLetterTo(in.To("q")))
+	s.Handle(in.Subscription("t"), servicetest.Always(nil), host.DeadLetterTo(in.To("q")))
 	reader := connectAs(t, "mqtt://"+far.address, "reader")
 	q := reader.subscribe(registration(t, "q", settings.SubscribeOptions{}))
 	s.Start()

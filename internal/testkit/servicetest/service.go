@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -24,15 +26,17 @@ import (
 // the race detector.
 const Timeout = 6 * time.Minute
 
-// Service is a host under test. Create it with New or NewLossless, add endpoints and handlers,
+// Service is a host under test. Create it with New, add endpoints and handlers,
 // run it with Launch or Start, and end it with Stop or Wait.
 type Service struct {
 	*host.Host
-	Log        *logtest.Log
-	LaunchedAt time.Time          // when Launch was called
-	Cancel     context.CancelFunc // starts shutdown; set by Launch
+	Log         *logtest.Log
+	LaunchedAt  time.Time          // when Launch was called
+	Cancel      context.CancelFunc // starts shutdown; set by Launch
+	JournalPath string             // the journal that New has opened, or ""
 
 	t       *testing.T
+	opts    []host.Option
 	runs    eventList[string]
 	settled eventList[host.Settled]
 	closers []io.Closer
@@ -40,25 +44,48 @@ type Service struct {
 	err     error         // Run's result; valid once done is closed
 }
 
-// New is like [NewLossless], but its subscriptions are [host.Lossy]. They have only the rules that the
-// test gives them, even with a journal. opts must not include [host.WithDefaults].
+// New returns a service with the defaults that users have: a SQLite journal, and no [host.Lossy]. A journal
+// in opts replaces that one. The service logs to its Log. Its timeouts are long, because processes start late
+// and pause on a busy machine.
 func New(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
-	return NewLossless(t, append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+	return newService(t, filepath.Join(t.TempDir(), "journal.db"), opts)
 }
 
-// NewLossless returns a service that has the host's default rules and logs to its Log. Its timeouts
-// are long, because processes start late and pause on a busy machine.
-func NewLossless(t *testing.T, opts ...host.Option) *Service {
+// NewLossy is like [New], for a test of the rules that apply under [host.Lossy]. The service has no journal,
+// unless opts give it one. opts must not include [host.WithDefaults].
+func NewLossy(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
-	log := &logtest.Log{}
-	defaults := []host.Option{
-		host.WithLogger(log.Logger()), host.WithStartLimit(Timeout / 3), host.WithConnectLimit(Timeout / 3), host.WithHeartbeat(time.Second, int(Timeout/3/time.Second)),
+	return NewWithoutJournal(t, append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+}
+
+// NewWithoutJournal is like [New], for a test of running without a journal.
+func NewWithoutJournal(t *testing.T, opts ...host.Option) *Service {
+	t.Helper()
+	return newService(t, "", opts)
+}
+
+// Successor returns the service that replaces s after a restart. It has the same options and the same
+// journal, but no endpoints yet. s must have stopped.
+func (s *Service) Successor() *Service {
+	s.t.Helper()
+	return newService(s.t, s.JournalPath, s.opts)
+}
+
+func newService(t *testing.T, journalPath string, opts []host.Option) *Service {
+	t.Helper()
+	s := &Service{Log: &logtest.Log{}, JournalPath: journalPath, t: t, opts: opts, done: make(chan struct{})}
+	all := []host.Option{
+		host.WithLogger(s.Log.Logger()), host.WithStartLimit(Timeout / 3), host.WithConnectLimit(Timeout / 3), host.WithHeartbeat(time.Second, int(Timeout/3/time.Second)),
 	}
-	return &Service{
-		Host: host.New(append(defaults, opts...)...),
-		Log:  log, t: t, done: make(chan struct{}),
+	all = append(all, opts...)
+	if journalPath != "" {
+		j := OpenJournal(t, journalPath)
+		s.CloseAtExit(j)
+		all = append(all, host.WithServiceDefaults(host.WithJournal(j)))
 	}
+	s.Host = host.New(all...)
+	return s
 }
 
 // CloseAtExit registers cs to be closed after the host has stopped.
@@ -84,6 +111,21 @@ func (s *Service) RecordSettlements() host.Rule {
 // Always returns a handler that always returns err.
 func Always(err error) func(*host.Message[[]byte]) error {
 	return func(*host.Message[[]byte]) error { return err }
+}
+
+// QuickBackoff returns a rule that retries after a millisecond, instead of the default second.
+func QuickBackoff() host.Rule { return host.Backoff(host.Constant(time.Millisecond)) }
+
+// ExpectRoute checks how the service's first subscription retries. It starts the plugins once more to ask them.
+func (s *Service) ExpectRoute(want core.RetryKind) {
+	s.t.Helper()
+	tables, err := s.Explain(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if p := tables[0].Profiles[0]; p.Route != want {
+		s.t.Errorf("got the retry route %s, because %s; want %s", p.Route, p.RouteReason, want)
+	}
 }
 
 // Launch runs the host in the background, for at most Timeout.
