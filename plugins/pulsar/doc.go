@@ -160,6 +160,4 @@
 //     alone in flight. Until then, the topic's unconfirmed publishes have an unknown outcome.
 //   - Binary keys, such as Java's keyBytes, cannot be published. They are delivered and forwarded
 //     as base64 text, with a warning. The warning covers only the first message of a batch.
-//   - If the URL names an HTTP port, the library reads "HTTP" as a frame size. It reserves 2.4 GB
-//     of unused address space before startup fails.
 package pulsar

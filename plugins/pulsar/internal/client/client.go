@@ -28,6 +28,8 @@ const (
 	keepAlive = 7500 * time.Millisecond
 	// closeTimeout bounds the wait for a broker to confirm a close.
 	closeTimeout = 5 * time.Second
+	// maxBackoff is the longest delay between attempts to reach a broker.
+	maxBackoff = 5 * time.Second
 )
 
 // Client is a connected pulsar-client-go client. It is safe for concurrent use.
@@ -80,6 +82,7 @@ func (c *Client) open(address Address) error {
 		URL:                     address.String(),
 		ListenerName:            s.ListenerName,
 		OperationTimeout:        time.Duration(s.OperationTimeout),
+		RequestRetryMaxBackoff:  maxBackoff,
 		ConnectionTimeout:       keepAlive,
 		KeepAliveInterval:       keepAlive,
 		MaxConnectionsPerBroker: s.Connections,
@@ -141,7 +144,7 @@ func (c *Client) OnForbiddenMessage(f func(topic.Name, *core.Fault)) { c.events.
 
 // OnDisconnect calls f as soon as the consumer with these options loses its broker, until ctx is
 // done. f must not block. The library's own reaction can come an operation_timeout later, because
-// it first waits for the answer to an ack that the broker has ignored.
+// it first waits for the answer to a request in flight.
 //
 // byBroker means that the broker has closed the consumer, as it does for a seek or an unload.
 func (c *Client) OnDisconnect(ctx context.Context, o *lib.ConsumerOptions, f func(byBroker bool)) {
@@ -208,9 +211,32 @@ func Do(ctx context.Context, call func() error) error {
 
 // Backoff returns the delays between attempts to reach a broker.
 func Backoff() libbackoff.Policy {
-	return &delays{backoff.Sequence{First: 100 * time.Millisecond, Limit: 5 * time.Second, Jitter: 0.2}}
+	return &delays{backoff.Sequence{First: 100 * time.Millisecond, Limit: maxBackoff, Jitter: 0.2}}
 }
 
 type delays struct{ backoff.Sequence }
 
 func (*delays) IsMaxBackoffReached() bool { return false } // the library uses this only for a metric
+
+// ReconnectBackoff returns the delays for one reconnect by the library. The first attempt is immediate.
+// onFailure is called before each of the delays that follow.
+func ReconnectBackoff(onFailure func()) libbackoff.Policy {
+	return &reconnectDelays{Policy: Backoff(), onFailure: onFailure}
+}
+
+type reconnectDelays struct {
+	libbackoff.Policy
+	onFailure func()
+	started   bool
+}
+
+// Next is called after each failed attempt. It is also called before the first attempt, unless the broker
+// has named its successor. The first call therefore does not count as a failure.
+func (d *reconnectDelays) Next() time.Duration {
+	if !d.started {
+		d.started = true
+		return 0
+	}
+	d.onFailure()
+	return d.Policy.Next()
+}

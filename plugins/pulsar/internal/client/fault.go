@@ -87,7 +87,7 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 		return settingFault(core.FaultUnsupported, text, "url", "use the broker's TLS port, or pulsar://")
 	case strings.Contains(text, "remote error: tls:"):
 		return settingFault(core.FaultDenied, text, "tls_cert", "use a client certificate that the broker accepts")
-	case strings.HasPrefix(text, "unable to read frame: "):
+	case hasPrefix(text, "received too big frame ", "received invalid command size", "unable to read frame: "):
 		return settingFault(core.FaultUnsupported, "the server is not a Pulsar broker: "+text, "url", "use the binary protocol's port: usually 6650, or 6651 with pulsar+ssl://")
 	case strings.HasPrefix(text, "Failed to establish") && strings.Contains(strings.ToLower(text), "authenticat"):
 		fix := "use credentials that the broker accepts and that have not expired" + redact.PasswordHint(s.Password.Reveal())

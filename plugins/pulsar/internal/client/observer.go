@@ -82,6 +82,9 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 		o.producers.Delete(fields["producerID"])
 	case hasPrefix(text, "Received send error from server"):
 		o.log.Warn("Pulsar broker rejected a message", "error", oneLine(text))
+	case hasPrefix(text, "recovered from panic"):
+		reason, stack, _ := strings.Cut(text, "\n")
+		o.log.Error("Pulsar connection was closed after a panic", "error", oneLine(reason), "stack", stack, "fix", "report this as a bug")
 	case o.log.Enabled(context.Background(), slog.LevelDebug):
 		o.log.Debug("pulsar-client-go: "+oneLine(text), "topic", fields["topic"], "error", fields["error"])
 	}

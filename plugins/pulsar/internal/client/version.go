@@ -17,7 +17,7 @@ const (
 // testedVersions are the library versions whose log lines observer and guard are known to
 // match, and whose private fields sockets reads on Windows. Before adding one, run the integration
 // tests, and look in its consumer_partition.go for new calls of AckID and discardCorruptedMessage.
-var testedVersions = []string{"v0.21.0"}
+var testedVersions = []string{"v0.22.0"}
 
 // checkVersion warns unless the binary was built with a tested version of the library. info may be nil.
 func checkVersion(log *slog.Logger, info *debug.BuildInfo) {

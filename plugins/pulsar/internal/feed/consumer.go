@@ -160,20 +160,19 @@ func (c *consumer) reconnecting() libbackoff.Policy {
 	}
 	c.signalReconnect()
 	c.prefetch.clear()
-	return reconnectPolicy{client.Backoff(), c}
+	return reconnectPolicy{client.ReconnectBackoff(c.endIfRejected), c}
+}
+
+// endIfRejected ends c if a broker has rejected its reconnect, so that the error is reported.
+func (c *consumer) endIfRejected() {
+	if why := c.partition.client.Link.Rejection(); why != nil {
+		c.cancel(why)
+	}
 }
 
 type reconnectPolicy struct {
 	libbackoff.Policy
 	consumer *consumer
-}
-
-// Next is called after a failed attempt. If a broker rejected it, Next ends the consumer so that the error is reported.
-func (r reconnectPolicy) Next() time.Duration {
-	if why := r.consumer.partition.client.Link.Rejection(); why != nil {
-		r.consumer.cancel(why)
-	}
-	return r.Policy.Next()
 }
 
 func (r reconnectPolicy) Reset() { r.consumer.signalReconnect() }

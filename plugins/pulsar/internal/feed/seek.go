@@ -102,7 +102,7 @@ func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consume
 }
 
 // move performs a seek with c, which must not be used again. After a seek, a library consumer silently acks
-// redeliveries that precede the target. After a failed seek, that consumer stays paused.
+// redeliveries that precede the target. A seek that fails may also have moved the subscription.
 func (p *partition) move(c *consumer, r seekRequest) error {
 	c.cancel(errSeek)
 	err := client.Do(r.ctx, func() error {

@@ -58,7 +58,9 @@ func newProducer(ctx context.Context, c *client.Client, to Destination) (*produc
 	p.used = usedPartitions{}
 	o.Interceptors = lib.ProducerInterceptors{p.used}
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
-	o.BackOffPolicyFunc = func() libbackoff.Policy { return reconnectPolicy{client.Backoff(), c, p} }
+	o.BackOffPolicyFunc = func() libbackoff.Policy {
+		return client.ReconnectBackoff(func() { p.endIfRefused(c) })
+	}
 	if p.inner, err = client.Call(ctx, func() (lib.Producer, error) { return c.CreateProducer(o) }); err != nil {
 		p.cancel(nil)
 		return nil, err
@@ -66,20 +68,12 @@ func newProducer(ctx context.Context, c *client.Client, to Destination) (*produc
 	return p, nil
 }
 
-// reconnectPolicy ends a producer that a broker refuses, with the refusal as the cause. The
+// endIfRefused ends p if a broker has refused its reconnect, with the refusal as the cause. The
 // library would otherwise retry forever without reporting it.
-type reconnectPolicy struct {
-	libbackoff.Policy
-	client   *client.Client
-	producer *producer
-}
-
-// Next is called after each failed reconnect attempt.
-func (r reconnectPolicy) Next() time.Duration {
-	if why := r.client.ProducerRefusal(r.producer.topic); why != nil {
-		r.producer.cancel(why)
+func (p *producer) endIfRefused(c *client.Client) {
+	if why := c.ProducerRefusal(p.topic); why != nil {
+		p.cancel(why)
 	}
-	return r.Policy.Next()
 }
 
 func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
