@@ -195,8 +195,7 @@ type PublishOptions struct {
 	// Delivery can be early by the broker's delayedDeliveryTickTimeMillis, one second by default.
 	DeliverAfter core.Duration `json:"deliver_after,omitempty" default:"0s" min:"0s" doc:"Delays delivery to shared and key_shared subscriptions. At most 365 days."`
 
-	// Schema is the schema to publish under. A message with chunking, a delay or an ordering key
-	// carries no schema version.
+	// Schema is the schema to publish under.
 	Schema *Schema `json:"schema,omitempty" doc:"The schema to publish under."`
 
 	_ struct{} `unsupported:"chunking" fix:"set chunking in the endpoint's settings"`

@@ -157,7 +157,7 @@ func (l *lane) publish(p *producer) {
 		why = client.Temporary(refusal)
 	}
 	l.outbox.client.Dispose(context.Background(), p)
-	// A closing producer does not call back for every message.
+	// Dispose can return before the producer has closed and called back for its messages.
 	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 

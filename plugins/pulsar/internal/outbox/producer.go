@@ -5,7 +5,6 @@ package outbox
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -33,8 +32,7 @@ var compressions = map[string]lib.CompressionType{
 	settings.CompressionZSTD: lib.ZSTD,
 }
 
-// producer guards a library producer, which can close itself at any time and then
-// panics on calls that are in progress.
+// producer wraps a library producer, which can close itself at any time and then fails all sends.
 type producer struct {
 	inner       lib.Producer
 	ctx         context.Context
@@ -43,7 +41,6 @@ type producer struct {
 	base        string // the topic's full name
 	partitioned bool
 	batching    bool
-	unflushed   bool // true if the library may hold a batch that it has not sent yet
 	used        usedPartitions
 	onSilent    func() // called by Close once the producer can no longer send
 }
@@ -91,35 +88,24 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 		PartitionsAutoDiscoveryInterval: time.Duration(s.DiscoveryInterval),
 	}
 	o.MessageRouter = router(s.KeyHashing, &o)
-	switch {
-	case o.EnableChunking:
+	if o.EnableChunking {
 		// The window must hold all chunks of a message, even if metadata fills half of each chunk.
 		o.MaxPendingMessages = max(s.PublishWindow, 2*(int(s.MaxMessageSize)/max(c.MaxMessageSize(), 1)+1))
-	case to.Schema != nil && !s.Batching:
-		// The library records the schema version only on batches.
-		o.DisableBatching, o.BatchingMaxMessages = false, 1
 	}
 	return o
 }
 
 // send blocks while the publish window is full.
 func (p *producer) send(m *lib.ProducerMessage, done func(lib.MessageID, *lib.ProducerMessage, error)) {
-	defer p.recoverClosed()
 	if p.batching && (m.OrderingKey != "" || !m.DeliverAt.IsZero()) {
-		// The library's batches support neither an ordering key nor a delay, so send this message alone. Flush first,
-		// because a deduplicating broker would drop the open batch if this message overtook it.
+		// The library's batches support neither an ordering key nor a delay, so send this message alone.
 		m.ReplicationClusters = []string{} // a non-nil list makes the library bypass batching
-		p.flush()
-	} else {
-		p.unflushed = p.batching
 	}
 	p.inner.SendAsync(p.ctx, m, done)
 }
 
 func (p *producer) flush() {
-	defer p.recoverClosed()
-	if p.unflushed {
-		p.unflushed = false
+	if p.batching {
 		_ = p.inner.FlushWithCtx(p.ctx) // ignore the error, because each message's callback reports its own
 	}
 }
@@ -129,14 +115,10 @@ func (p *producer) flush() {
 func (p *producer) Close() {
 	var closing sync.WaitGroup
 	for partition := range p.used {
-		closing.Go(func() {
-			defer p.recoverClosed()
-			partition.Close()
-		})
+		closing.Go(partition.Close)
 	}
 	closing.Wait()
 	p.onSilent()
-	defer p.recoverClosed()
 	p.inner.Close()
 }
 
@@ -147,15 +129,6 @@ type usedPartitions map[lib.Producer]struct{}
 func (u usedPartitions) BeforeSend(p lib.Producer, _ *lib.ProducerMessage) { u[p] = struct{}{} }
 
 func (usedPartitions) OnSendAcknowledgement(lib.Producer, *lib.ProducerMessage, lib.MessageID) {}
-
-func (p *producer) recoverClosed() {
-	if r := recover(); r != nil {
-		if fmt.Sprint(r) != "send on closed channel" {
-			panic(r)
-		}
-		p.cancel(nil)
-	}
-}
 
 // receipt converts the result of a send. Most errors also end the producer.
 func (p *producer) receipt(id lib.MessageID, err error) pluginapi.Receipt {
