@@ -1,7 +1,7 @@
 version: "2"
 run:
   timeout: 30m
-  build-tags: [integration, history, emulation]
+  build-tags: [integration, long, history, emulation]
 linters:
   default: none
   enable:

@@ -147,11 +147,14 @@ lint: lint-web lint-python lint-manifest lint-windows ## run golangci-lint (on i
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
 	sed 's/\[\[.Program]]/plugin/' cmd/longshore/internal/scaffold/template/.github/workflows/ci.yml.tmpl | $(call tool,actionlint,tools/actionlint) -
 
+# The packages that have files for Windows. The release check lints all packages that way.
+WINDOWS_PKG ?= $(sort $(dir $(shell find . -name '.?*' -prune -o \( -name '*_windows.go' -o -name '*_windows_test.go' \) -print)))
+
 # The linter needs only the types of the compiled packages. With -trimpath, all checkouts share them.
 .PHONY: lint-windows
-lint-windows: ## the part of lint that checks the code and its tests as they compile for Windows
+lint-windows: ## the part of lint that checks WINDOWS_PKG as it compiles for Windows
 	lint=$(call tool,golangci-lint) && GOFLAGS="$$GOFLAGS -trimpath '-gcflags=all=-N -l -dwarf=false'" \
-		GOOS=windows $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run ./...
+		GOOS=windows $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run $(WINDOWS_PKG)
 
 .PHONY: lint-python
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python examples (needs python3 with venv)
@@ -203,7 +206,7 @@ soak-mqtt: needs ## send 100,000 messages over MQTT through disconnects, broker 
 
 .PHONY: soak-pulsar
 soak-pulsar: needs ## send 100,000 messages over Pulsar through broker restarts and plugin crashes
-	$(GO) test -tags integration -count=1 -timeout 2h -v -run '^(TestStormOverPulsar|TestPulsarClusterFailover)$$' ./test/e2e -soak
+	$(GO) test -tags integration,long -count=1 -timeout 2h -v -run '^(TestStormOverPulsar|TestPulsarClusterFailover)$$' ./test/e2e -soak
 
 KILLS      ?= 2000
 BURST      ?= 20000
@@ -217,7 +220,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS)
 .PHONY: crash
 crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use any of Pipe File ZeroMQ $(SERVERS)))
-	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
+	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration,long -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
 		-seed $(or $(SEED),1) -burst $(BURST) -timers 10000 -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep --line-buffered -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all

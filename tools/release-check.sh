@@ -11,7 +11,7 @@ go=${GO:-go}
 # The oldest widely used and the newest version of each broker, except those that CI runs.
 # docs/reference/tested.md must name each. The part "brokers" stands for all of them.
 brokers='kafka-3.7.2 nats-2.10.29 rabbitmq-3.12.13 pulsar-3.0.7 pulsar-5.0.2 mosquitto-2.0.20 postgres-14 postgres-18'
-all="race portable platforms arm guest windows simulate volume planted replica move $brokers crash chaos"
+all="race lint-windows bench-smoke portable platforms arm guest windows simulate storm volume planted replica move $brokers crash chaos"
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
@@ -72,7 +72,7 @@ compile_for() ( # OS/ARCH
 	echo "compiling for $1"
 	GOFLAGS="$("$go" env GOFLAGS) -ldflags=-s '-gcflags=all=-N -l -dwarf=false'"
 	export GOFLAGS GOOS=${1%/*} GOARCH=${1#*/} CGO_ENABLED=0 GOGC=400
-	"$go" list -test -export -tags integration ./... >/dev/null &&
+	"$go" list -test -export -tags integration,long ./... >/dev/null &&
 		make build PLUGINFLAGS= BIN="$scratch/$1"
 )
 
@@ -99,11 +99,14 @@ under_wine() {
 run_part() {
 	case $1 in
 	race) make test-race ;;
+	lint-windows) make lint-windows WINDOWS_PKG=./... ;;
+	bench-smoke) make needs && make bench-smoke ;;
 	portable) ./tools/portable.sh "$scratch/portable" ;;
 	platforms) on_platforms ;;
 	arm) make needs && emulate qemu-user.sh '^TestArm$' ;;
 	guest) ./tools/needs.sh guest && emulate guest.sh '^TestGuest' ;;
 	windows) under_wine ;;
+	storm) make needs && go_test -tags integration,long -run '^TestStormOverPulsar$' ./test/e2e ;;
 	volume)
 		make needs &&
 			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&

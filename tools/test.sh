@@ -23,7 +23,9 @@ if [ "$tier" = default ]; then
 	export LINK_CACHE=$PWD/.cache/tests
 else
 	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./test/examples ./examples/... ./test/... ./host/... ./...)
-	flags+=(-tags integration -short -exec "'$PWD/tools/testexec.sh' $tier")
+	tags=integration
+	[ "$tier" != race ] || tags+=,long
+	flags+=(-tags "$tags" -short -exec "'$PWD/tools/testexec.sh' $tier")
 fi
 
 if [ "$tier" = race ]; then

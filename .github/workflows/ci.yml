@@ -13,7 +13,7 @@ jobs:
         include:
           - targets: check
           - targets: demo test
-          - targets: test-integration bench-smoke
+          - targets: test-integration
             servers: true
           - targets: test-race
             servers: true

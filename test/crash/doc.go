@@ -44,7 +44,8 @@
 // Mosquitto is shut down and restarted under load, with persistence, while the service runs and
 // while it is down. No message may be lost. The load stays within the broker's default queue limit.
 //
-// "go test" makes a few kills. For a long run, with the totals of each transport:
+// "go test" makes a few kills. The rounds on Pulsar, RabbitMQ and Kafka also need the build tag long.
+// For a long run, with the totals of each transport:
 //
 //	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka SQS PostgresQueue PostgreSQL"
 //

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build integration && unix
+//go:build integration && long && unix
 
 package e2e
 
