@@ -74,6 +74,8 @@ func TestReadmeAndQuickstartRun(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
 			cmd.Dir = "../.."
 			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+dir, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
+			// -trimpath would compile every broker's client again. TestAnotherCheckoutReproducesTheLockedBuild covers it.
+			cmd.Env = append(cmd.Env, "PLUGINFLAGS=")
 			var log strings.Builder
 			cmd.Stderr = &log
 			got, err := cmd.Output()
