@@ -70,7 +70,7 @@
 // # Excuses
 //
 // A fault may duplicate or lose only the messages that were in flight when it happened. It "excuses"
-// those, and the run's other messages are still checked. The test prints the share of seeds and
+// those, and the run's other messages are still checked. The test prints the share of runs and
 // messages to which each check has applied.
 //
 // # Costs and waits
@@ -141,6 +141,17 @@
 // Add a fixed scenario to gatewayScenarios, and run them with -run Gateway. Some also check that journal writes stop
 // again after a stall. Pass -history to see every event of a failure.
 //
+// # Gateways that call Publish
+//
+// Some seeds make another run, in which a gateway's handler calls Publish and returns its error. It has no KeepOrder,
+// and mixes quick and slow calls. The source has Mosquitto's real limits, and the outage outlasts them.
+//
+// The checks of a gateway apply, except for the limits of 2 and 10 seconds, because messages also wait for workers.
+// After a reconnect, one replica must run its stored messages before new ones, as the doc comment of Publish says.
+// A publish may also repeat if its call failed while the plugin had the message.
+//
+// Select these runs with -run Simulation/publish. Their fixed scenarios are in publishScenarios.
+//
 // # Moves
 //
 // Some seeds make a second run, in which an operator moves the service between three brokers with the
@@ -163,5 +174,6 @@
 //
 // # Known failures
 //
-// The table in known_test.go has the seeds that have failed, and marks those that still can.
+// The tables in known_test.go have the seeds and scenarios that have failed, and mark those that still can. Such an
+// open failure is only logged by the default tier, but fails the test if you select its seed.
 package simulation

@@ -62,7 +62,7 @@ type problem struct {
 func (g *gateway) fail(c check, r *reading, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if r != nil {
-		text = r.name() + " " + text
+		text = r.name + " " + text
 	}
 	g.problems[c] = append(g.problems[c], problem{r, text, len(g.events)})
 }
@@ -297,7 +297,7 @@ func (g *gateway) hangUpAllowance() time.Duration {
 
 // disturb notes a fault after which new messages may overtake the ones that have yet to arrive.
 func (g *gateway) disturb() {
-	g.disturbed = true
+	g.disturbed, g.catchUp = true, catchUp{}
 	for _, r := range g.readings {
 		if r.publishedAt > 0 && !r.arrived {
 			r.mayBeOvertaken = true
@@ -311,15 +311,21 @@ func (g *gateway) checkOvertaking(r *reading) {
 	if !g.slownessKeepsOrder() || r.arrived || r.failures > 0 {
 		return
 	}
-	for _, earlier := range g.readings[:r.number] {
-		if earlier.arrived || earlier.dropped || earlier.mayBeOvertaken || !earlier.isGood() {
-			continue
-		}
-		if g.Output == "forward" || earlier.topic == r.topic {
-			g.fail(checkSlowOrder, earlier, "was overtaken by %s at %v", r.name(), g.now())
+	for g.passed < r.number && !g.readings[g.passed].keepsPlace() {
+		g.passed++
+	}
+	oneTopic := g.Output == "forward" || g.callsPublish()
+	for _, earlier := range g.readings[min(g.passed, r.number):r.number] {
+		if earlier.keepsPlace() && (oneTopic || earlier.topic == r.topic) {
+			g.fail(checkSlowOrder, earlier, "was overtaken by %s at %v", r.name, g.now())
 			return
 		}
 	}
+}
+
+// keepsPlace reports whether later messages must not arrive yet.
+func (r *reading) keepsPlace() bool {
+	return !r.arrived && !r.dropped && !r.mayBeOvertaken && r.isGood()
 }
 
 func (g *gateway) checkResult() {
@@ -346,10 +352,9 @@ func (g *gateway) checkResult() {
 		g.fail(checkDirect, nil, "no message was stored, so the scenario tests nothing: lengthen its stall")
 	}
 	switch {
-	case g.Replicas > 1: // replicas keep no order between them
 	case g.KeepOrder:
 		g.checkTopicOrder()
-	default:
+	case g.sendsOldestFirst():
 		g.checkStoredOrder(firsts)
 	}
 }
@@ -369,9 +374,10 @@ func (g *gateway) checkEnding(r *reading) {
 	}
 }
 
-// checkIntake checks that the host keeps reading, whatever its uplink and its worker do.
+// checkIntake checks that the host keeps reading, whatever its uplink and its worker do. If the handler calls
+// Publish, messages may wait for slow calls and for a backlog, but the source must still drop none.
 func (g *gateway) checkIntake() {
-	if g.NoJournal {
+	if g.NoJournal || g.callsPublish() {
 		return
 	}
 	for _, v := range history.CheckIntake(g.events, intakeTime, g.restarts) {
@@ -380,7 +386,7 @@ func (g *gateway) checkIntake() {
 }
 
 func (g *gateway) readingNamed(name string) *reading {
-	return g.readings[slices.IndexFunc(g.readings, func(r *reading) bool { return r.name() == name })]
+	return g.readings[slices.IndexFunc(g.readings, func(r *reading) bool { return r.name == name })]
 }
 
 // checkTopicOrder checks the arrivals under KeepOrder. Each topic must keep the same order as an outbox's destination.
@@ -388,8 +394,8 @@ func (g *gateway) checkTopicOrder() {
 	var events []history.Event
 	for _, a := range g.arrivals {
 		events = append(events,
-			history.Event{Kind: history.Committed, Message: a.name(), Key: a.topic, Version: a.number},
-			history.Event{Kind: history.Arrived, Message: a.name(), ID: a.name()})
+			history.Event{Kind: history.Committed, Message: a.name, Key: a.topic, Version: a.number},
+			history.Event{Kind: history.Arrived, Message: a.name, ID: a.name})
 	}
 	for _, v := range history.Check(events, history.Promises{OutboxEndsOnNewest: true}) {
 		g.fail(checkKeyOrder, g.readingNamed(v.Message), "is out of order: %v", v)
@@ -407,25 +413,27 @@ func (g *gateway) checkStoredOrder(firsts []arrival) {
 		// Several workers can publish at the same instant, and Go may run them in any order.
 		raced := g.Workers > 1 && a.queuedAt == previous.queuedAt
 		if previous.reading != nil && a.storedAs < previous.storedAs && !raced {
-			g.fail(checkOldestFirst, a.reading, "arrived after %s, which was stored later", previous.name())
+			g.fail(checkOldestFirst, a.reading, "arrived after %s, which was stored later", previous.name)
 		}
 		previous = a
 	}
 }
 
 func (g *gateway) tally() tally {
-	t := tally{}
+	all := make(map[string]bool, len(g.readings))
+	t := tally{checkLoss: all, checkLetters: all, checkAttempts: all, checkForwards: all, checkOverflow: all, checkResends: all}
 	for _, r := range g.readings {
-		for _, c := range []check{checkLoss, checkLetters, checkAttempts, checkForwards, checkOverflow, checkResends} {
-			t.add(c, r.name())
-		}
+		all[r.name] = true
 		if g.KeepOrder {
-			t.add(checkKeyOrder, r.name())
-		} else if r.storedAs > 0 && g.Replicas == 1 {
-			t.add(checkOldestFirst, r.name())
+			t.add(checkKeyOrder, r.name)
+		} else if r.storedAs > 0 && g.sendsOldestFirst() {
+			t.add(checkOldestFirst, r.name)
+		}
+		if r.caughtUp {
+			t.add(checkCatchUp, r.name)
 		}
 		if g.slownessKeepsOrder() && !r.mayBeOvertaken {
-			t.add(checkSlowOrder, r.name())
+			t.add(checkSlowOrder, r.name)
 		}
 	}
 	if len(g.Forbidden) > 0 {
@@ -434,7 +442,7 @@ func (g *gateway) tally() tally {
 	if g.HangsUp {
 		t.add(checkHealthy, "")
 	}
-	if g.stores > 0 {
+	if g.stores > 0 && !g.callsPublish() {
 		t.add(checkDrain, "")
 	}
 	if slices.ContainsFunc(g.Cuts, func(c cut) bool { return c.Length > returnTime }) {
@@ -453,7 +461,7 @@ func (g *gateway) result() result {
 		}
 		first, name := g.problems[c][0], ""
 		if first.about != nil {
-			name = first.about.name()
+			name = first.about.name
 		}
 		headline := fmt.Sprintf("problem: %q failed %d times: %s\n", c, len(g.problems[c]), first.text)
 		r.failures = append(r.failures, headline+excerpt(g.events[:first.events], name))

@@ -28,7 +28,10 @@ type gatewayPlan struct {
 	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
 
-	Output    string // "forward" publishes to a fixed topic; "template" and "with-name" compute the topic
+	// Output says how messages are published. "forward" has a fixed topic, and "template" and "with-name" compute
+	// it. With "publish", the handler calls Publish for a fixed topic.
+	Output string
+	handlerMix
 	KeepOrder bool
 	Workers   int
 	Attempts  int
@@ -107,6 +110,12 @@ func (p *gatewayPlan) slownessKeepsOrder() bool {
 	return p.Replicas == 1 && p.Workers == 1 && !p.KeepOrder
 }
 
+// sendsOldestFirst reports whether stored messages must arrive in the order of their entries. Replicas keep no
+// order between them, and nor do workers that run the handler again.
+func (p *gatewayPlan) sendsOldestFirst() bool {
+	return p.Replicas == 1 && (p.Workers == 1 || !p.callsPublish())
+}
+
 func isGateway(d dice) bool { return d.of("is a gateway").chance(gatewayShare) }
 
 // drawGateway returns a random plan with few messages, to save CPU time. The source's limits are scaled to the
@@ -146,19 +155,10 @@ func drawGateway(d dice) gatewayPlan {
 	if len(p.Stops) == 0 && d.of("restarts").chance(0.5) {
 		p.Stops = []stop{{At: p.drawRestart(d.of("restart"))}}
 	}
-
-	some := func(d dice, chance float64, most int) (numbers []int) {
-		if d.chance(chance) {
-			for i := range d.of("count").between(1, most) {
-				numbers = append(numbers, d.at(i).between(0, p.Messages-1))
-			}
-		}
-		return numbers
-	}
-	p.FailOnce = some(d.of("fail once"), 0.4, 8)
-	p.Breaking = some(d.of("breaking"), 0.15, 1)
+	p.FailOnce = p.drawNumbers(d.of("fail once"), 0.4, 8)
+	p.Breaking = p.drawNumbers(d.of("breaking"), 0.15, 1)
 	if p.Output != "forward" {
-		p.Forbidden = some(d.of("forbidden"), 0.4, 3)
+		p.Forbidden = p.drawNumbers(d.of("forbidden"), 0.4, 3)
 	}
 	// Only a plugin that keeps the other publishes can tell the host that they are not to blame.
 	if len(p.Forbidden) > 0 && p.Holds && d.of("hangs up").chance(0.7) {
@@ -166,6 +166,16 @@ func drawGateway(d dice) gatewayPlan {
 		p.Attempts = 6
 	}
 	return p
+}
+
+// drawNumbers returns the numbers of a few messages with the given chance, and otherwise none.
+func (p *gatewayPlan) drawNumbers(d dice, chance float64, most int) (numbers []int) {
+	if d.chance(chance) {
+		for i := range d.of("count").between(1, most) {
+			numbers = append(numbers, d.at(i).between(0, p.Messages-1))
+		}
+	}
+	return numbers
 }
 
 func (p *gatewayPlan) drawStalls(d dice) {
@@ -280,7 +290,7 @@ var gatewayScenarios = []struct {
 	}},
 	{"input at twice the rate of the link", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 4400, 20*time.Millisecond, 50
-		p.Bandwidth = 25 * p.Size
+		p.Latency = 400 * time.Millisecond // a full window each round trip takes fewer journal calls than a trickle
 	}},
 	{"slow link without a journal", func(p *gatewayPlan) {
 		p.NoJournal, p.Topics = true, 60
@@ -400,7 +410,7 @@ func TestGatewayForwardsEverything(t *testing.T) {
 			}
 			// A large scenario takes seconds, so it runs only with the plugin that queues publishes while disconnected.
 			if p.Holds || p.Messages < p.SourceLimit {
-				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p) })
+				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p, "") })
 			}
 		}
 	}
@@ -415,14 +425,14 @@ func TestGatewaySurvivesADayOffline(t *testing.T) {
 	p.Holds, p.Cuts = true, cutBeforeInput(offline)
 	p.Interval, p.SourceLimit = 10*time.Minute, 20 // few messages save CPU time, because the journal scans all entries every second
 	p.Messages = int(offline / p.Interval)
-	testGateway(t, p)
+	testGateway(t, p, "")
 }
 
-func testGateway(t *testing.T, p gatewayPlan) {
+// testGateway runs a fixed scenario. The argument open is as in knownSeed.
+func testGateway(t *testing.T, p gatewayPlan, open string) {
 	economize(t)
 	synctest.Test(t, func(t *testing.T) {
-		if r := runGateway(p).result(); len(r.failures) > 0 {
-			t.Error(r.report())
-		}
+		r := runGateway(p).result()
+		r.check(t, open)
 	})
 }

@@ -86,7 +86,11 @@ func (g *gateway) enqueue(r *reading) {
 	b := &r.replica.source
 	if len(b.queued) == g.SourceLimit {
 		r.dropped = true
-		g.fail(checkOverflow, r, "was dropped")
+		when := "while the uplink works"
+		if g.nextCut().At <= g.now() {
+			when = "during an outage"
+		}
+		g.fail(checkOverflow, r, "was dropped %s, at %v", when, g.now())
 		return
 	}
 	g.record(history.Published, r, "to "+r.topic)

@@ -43,6 +43,8 @@ type gateway struct {
 	entries  int        // the number of entries in the journal now
 	events   []history.Event
 	problems map[check][]problem
+	catchUp  catchUp
+	passed   int // how many of the first readings can no longer be overtaken by mistake
 
 	disturbed bool          // a fault may reorder messages, until the link works and the journal is empty
 	drainedAt time.Duration // when a journaled message last got a receipt
@@ -60,6 +62,7 @@ type gatewayReplica struct {
 // reading is one sensor message, and what has happened to it.
 type reading struct {
 	number                         int
+	name                           string
 	topic                          string
 	replica                        *gatewayReplica // the one that the source gives it to
 	failsOnce, forbidden, breaking bool
@@ -82,15 +85,18 @@ type reading struct {
 	refusedAt      time.Duration
 	mayBeOvertaken bool // a fault other than slowness struck before it arrived
 
+	// These are about the latest run of a handler that calls Publish.
+	posts       int             // how many of its publishes have reached the plugin
+	metOutageIn *gatewayProcess // the process in which Publish failed for lack of a connection, or nil
+	caughtUp    bool            // this run, or an earlier one, had to precede new messages
+
 	// Counts of the faults that allow duplicates or extra work.
 	resends     int // the message arrived, but a fault lost the receipt
 	twins       int // a kill left the message in both the journal and the source
-	releases    int // its publish was pending on a stuck link, so another replica could claim its entry
+	releases    int // its publish was pending when Publish failed, or when another replica could claim its entry
 	suspicion   int // the total weight of the connections that broke with the message in flight
 	retryAccess int // reads and writes of its journal entry that an ordinary retry explains
 }
-
-func (r *reading) name() string { return fmt.Sprint("m", r.number) }
 
 // isGood reports whether the remote broker accepts the message.
 func (r *reading) isGood() bool { return !r.forbidden && !r.breaking }
@@ -114,12 +120,13 @@ func (g *gateway) readingIn(payload []byte) *reading {
 // runGateway carries out a plan and checks the result. It must run in a synctest bubble.
 func runGateway(p gatewayPlan) *gateway {
 	g := &gateway{gatewayPlan: p, began: time.Now(), db: memjournal.New(), problems: map[check][]problem{}}
+	g.events = make([]history.Event, 0, 4*p.Messages)
 	for i := range p.Replicas {
 		g.replicas = append(g.replicas, &gatewayReplica{name: fmt.Sprint("r", i)})
 	}
 	for i := range p.Messages {
 		r := &reading{
-			number: i, topic: fmt.Sprint("sensors/", i%p.Topics), replica: g.replicas[i%p.Replicas],
+			number: i, name: "m" + strconv.Itoa(i), topic: fmt.Sprint("sensors/", i%p.Topics), replica: g.replicas[i%p.Replicas],
 			failsOnce: slices.Contains(p.FailOnce, i), forbidden: slices.Contains(p.Forbidden, i), breaking: slices.Contains(p.Breaking, i),
 		}
 		if r.forbidden {
@@ -172,7 +179,7 @@ func (g *gateway) note(r *reading, text string) {
 func (g *gateway) record(kind history.Kind, r *reading, text string) {
 	e := history.Event{Kind: kind, At: g.now(), Text: text}
 	if r != nil {
-		e.Message = r.name()
+		e.Message = r.name
 	}
 	g.events = append(g.events, e)
 }
@@ -192,7 +199,7 @@ type gatewayProcess struct {
 	replica   *gatewayReplica
 	host      *host.Host
 	journal   *memjournal.Journal
-	publisher *host.Publisher[[]byte] // used only if Output is "with-name"
+	publisher *host.Publisher[[]byte] // used only if Output is "with-name" or "publish"
 
 	life     context.Context // done once the process has exited or was killed
 	die      context.CancelFunc
@@ -261,7 +268,7 @@ func (p *gatewayProcess) declare() {
 		rules = append(rules, host.Forward(remote.To("site")))
 	case "template":
 		rules = append(rules, host.Forward(remote.To("site/{name}"), host.ForwardByTemplate()))
-	case "with-name":
+	case "with-name", "publish":
 		p.publisher = host.To[[]byte](p.host, remote.To("site"))
 		rules = append(rules, host.Publishes(p.publisher))
 	}
@@ -272,10 +279,13 @@ func (p *gatewayProcess) declare() {
 	host.Handle(local.Subscription("sensors/#", window...), p.handle, rules...)
 }
 
-func (p *gatewayProcess) handle(_ context.Context, m *host.Message[[]byte]) error {
+func (p *gatewayProcess) handle(ctx context.Context, m *host.Message[[]byte]) error {
 	r := p.g.readingIn(m.Value)
 	if err := p.recordRun(r, int(m.Attempt())); err != nil || p.publisher == nil {
 		return err
+	}
+	if p.g.callsPublish() {
+		return p.workAndPublish(ctx, r, m.Value)
 	}
 	return p.publisher.PublishWith(m, m.Value, host.WithName("site/"+r.topic))
 }
@@ -294,7 +304,9 @@ func (p *gatewayProcess) recordRun(r *reading, attempt int) error {
 		p.note(r, "waits for the worker")
 		return &hostlink.HandlerDownError{Reason: "no database", Recovered: g.workerIsUp}
 	}
+	g.checkCatchUp(r)
 	r.runs++
+	r.posts, r.metOutageIn = 0, nil
 	r.attemptsUsed = max(r.attemptsUsed, attempt-1)
 	if r.failsOnce && r.runs == 1 {
 		r.failures++

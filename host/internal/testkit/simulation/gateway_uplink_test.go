@@ -192,6 +192,7 @@ func (u *uplink) pending() []*post {
 func (u *uplink) accept(p *post) {
 	u.p.note(p.reading, "reaches the plugin")
 	u.g.checkBackoff(p.reading)
+	p.posts++
 	if len(u.queued) == 0 && u.socket != nil && len(u.socket.inFlight) == 0 {
 		u.silentSince = u.g.now()
 	}
@@ -329,7 +330,11 @@ func (u *uplink) connect() {
 	g.goOnline(u.p.replica)
 	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Up: true}) })
 	u.send()
-	u.watchDrain()
+	if g.callsPublish() { // stored messages need a worker, and not only the link
+		u.p.beginCatchUp()
+	} else {
+		u.watchDrain()
+	}
 }
 
 func (u *uplink) disconnect() {

@@ -33,6 +33,20 @@ const (
 	maxReports = 2
 )
 
+// runKind is one of the runs that a seed can make. Each has dice of its own, so a new kind changes no other.
+type runKind struct {
+	name     string
+	isDrawn  func(dice) bool
+	simulate func(*testing.T, int) result
+}
+
+var (
+	mainRun    = &runKind{"seed", func(dice) bool { return true }, simulate}
+	movesRun   = &runKind{"moves", hasMoves, simulateMoves}
+	partialRun = &runKind{"partial", hasPartialFault, simulatePartialFault}
+	publishRun = &runKind{"publish", hasPublishingGateway, simulatePublishingGateway}
+)
+
 // economize tunes the runtime for a test. On one thread, runs are more reproducible and take less CPU time.
 func economize(t *testing.T) {
 	threads := runtime.GOMAXPROCS(1)
@@ -49,12 +63,12 @@ func TestSimulation(t *testing.T) {
 	first := cmp.Or(*firstSeed, 1+rand.IntN(1e9))
 	fmt.Printf("running %d seeds from SEED=%d\n", *seeds, first)
 	var applied shares
-	run := func(name string, seed int, simulate func(*testing.T, int) result) {
-		t.Run(fmt.Sprint(name, "=", seed), func(t *testing.T) {
+	run := func(kind *runKind, seed int) {
+		t.Run(fmt.Sprint(kind.name, "=", seed), func(t *testing.T) {
 			// The label names the seed in the stack trace of a panic.
 			pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
 				synctest.Test(t, func(t *testing.T) {
-					r := simulate(t, seed)
+					r := kind.simulate(t, seed)
 					applied.add(r.messages, r.applied)
 					if len(r.failures) > 0 {
 						t.Error(headline(seed, len(r.failures)) + r.report())
@@ -63,13 +77,13 @@ func TestSimulation(t *testing.T) {
 			})
 		})
 	}
+	// The default tier leaves the known seeds to TestKnownSeeds. A seed that is asked for shows its open failure.
+	isDefaultTier := *firstSeed == 1 && *seeds == quickSeeds
 	for seed := first; seed < first+*seeds; seed++ {
-		run("seed", seed, simulate)
-		if hasMoves(dice(0).at(seed)) {
-			run("moves", seed, simulateMoves)
-		}
-		if hasPartialFault(dice(0).at(seed)) {
-			run("partial", seed, simulatePartialFault)
+		for _, kind := range []*runKind{mainRun, movesRun, partialRun, publishRun} {
+			if kind.isDrawn(dice(0).at(seed)) && (!isDefaultTier || !isKnown(kind, seed)) {
+				run(kind, seed)
+			}
 		}
 	}
 	fmt.Print(&applied)
@@ -102,6 +116,10 @@ func simulateMoves(t *testing.T, seed int) result {
 
 func simulatePartialFault(t *testing.T, seed int) result {
 	return simulateWorld(t, dice(0).at(seed).of("partial"), drawPartialConfig)
+}
+
+func simulatePublishingGateway(_ *testing.T, seed int) result {
+	return runGateway(drawPublishingGateway(dice(0).at(seed).of("publish"))).result()
 }
 
 func simulateWorld(t *testing.T, d dice, draw func(dice) config) result {

@@ -40,6 +40,7 @@ const (
 	checkOverflow    check = "a gateway's source drops nothing"
 	checkResends     check = "only publishes in flight repeat"
 	checkOldestFirst check = "stored publishes go oldest first"
+	checkCatchUp     check = "a backlog runs before new messages"
 	checkQuiet       check = "an outage reads only probes"
 	checkDrain       check = "a working uplink drains the journal"
 	checkSlowOrder   check = "slowness alone reorders nothing"
@@ -56,7 +57,7 @@ var checks = []check{
 	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes, checkWaits,
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
-	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain, checkSlowOrder, checkRefusals, checkHealthy,
+	checkOverflow, checkResends, checkOldestFirst, checkCatchUp, checkQuiet, checkDrain, checkSlowOrder, checkRefusals, checkHealthy,
 	checkHalts, checkLeftovers, checkKept, checkLate,
 }
 
@@ -110,40 +111,40 @@ func (w *world) tallyHistory(events []history.Event, x *excuses) {
 
 // shares sums up, over many runs, how often each check has applied.
 type shares struct {
-	seeds, messages int
-	byCheck         map[check]share
+	runs    int
+	byCheck map[check]share
 }
 
-type share struct{ seeds, messages int }
+// share counts every run equally, because some have a hundred times as many messages as others.
+type share struct{ runs, messages float64 }
 
 func (s *shares) add(messages int, applied tally) {
 	if s.byCheck == nil {
 		s.byCheck = make(map[check]share)
 	}
-	s.seeds++
-	s.messages += messages
+	s.runs++
 	for c, names := range applied {
 		sum := s.byCheck[c]
-		sum.seeds++
+		sum.runs++
 		if !names[""] {
-			sum.messages += len(names)
+			sum.messages += float64(len(names)) / float64(messages)
 		}
 		s.byCheck[c] = sum
 	}
 }
 
-// String returns a table of the share of seeds, and of all their messages, to which each check has applied.
+// String returns a table of the share of runs, and of an average run's messages, to which each check has applied.
 func (s *shares) String() string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "Check\tOf %d seeds\tOf %d messages\n", s.seeds, s.messages)
-	percent := func(n, all int) string { return fmt.Sprintf("%5.1f%%", 100*float64(n)/float64(all)) }
+	fmt.Fprintf(table, "Check\tOf %d runs\tOf their messages\n", s.runs)
+	percent := func(n float64) string { return fmt.Sprintf("%5.1f%%", 100*n/float64(s.runs)) }
 	for _, c := range checks {
 		sum, messages := s.byCheck[c], ""
 		if sum.messages > 0 {
-			messages = percent(sum.messages, s.messages)
+			messages = percent(sum.messages)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", c, percent(sum.seeds, s.seeds), messages)
+		fmt.Fprintf(table, "%s\t%s\t%s\n", c, percent(sum.runs), messages)
 	}
 	table.Flush()
 	return text.String()
