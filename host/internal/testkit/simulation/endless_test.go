@@ -88,7 +88,7 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 		defer w.breakDestination(f)()
 	}
 	<-othersEnded
-	deadline := w.now() + w.endlessLimit()
+	began := w.now()
 	time.Sleep(stallAfter)
 	for {
 		time.Sleep(endlessInterval)
@@ -96,23 +96,28 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 		if problem == "" {
 			return
 		}
-		if w.now() > deadline {
+		if w.now() > began+w.endlessLimit(name) {
 			w.lockAndFail(name, problem)
 			return
 		}
 	}
 }
 
-// endlessLimit returns how long the unrelated messages may take after the other faults. The default backoff
-// nearly fills settleLimit, and each disruption can store a duplicate that has attempts of its own.
-func (w *world) endlessLimit() time.Duration {
-	limit := settleLimit
-	for _, f := range w.faults {
-		if w.DefaultBackoff && w.endless.Message != "" && f.disrupts() {
-			limit += settleLimit
+// endlessLimit returns how long a message may take after the other faults. The default ten attempts nearly fill
+// settleLimit. A retry that was stored twice has them twice, and KeepOrder makes its key wait for one after the other.
+func (w *world) endlessLimit(name string) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	failing, entries := w.endless.Message, 0
+	if !w.DefaultBackoff || w.Order != "keep" || failing == "" || keyOf(name) != keyOf(failing) {
+		return settleLimit
+	}
+	for _, e := range w.events {
+		if e.Kind == history.Stored && e.Message == failing {
+			entries++
 		}
 	}
-	return limit
+	return settleLimit * time.Duration(max(entries, 1))
 }
 
 // endlessProblem checks the hosts' behaviour during the endless fault. It returns the affected message's name

@@ -274,6 +274,9 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		e.Outcome = w.judgeFailure(m, r)
 	}
 	w.record(e)
-	w.attempts[r.name] = append(w.attempts[r.name], attempt{int(m.Attempt()), span{r.began, w.now()}, errors.Is(r.err, errHandler), r.delay})
+	w.attempts[r.name] = append(w.attempts[r.name], attempt{
+		number: int(m.Attempt()), span: span{r.began, w.now()}, failed: errors.Is(r.err, errHandler), delay: r.delay,
+		process: p.name, retried: e.Outcome == history.Failed && !e.Interrupted, snoozed: r.snooze,
+	})
 	return r.err
 }

@@ -21,6 +21,10 @@ type attempt struct {
 	span
 	failed bool          // the run failed, and counts against the attempt limit
 	delay  time.Duration // the long retry delay that the handler requested
+
+	process string
+	retried bool // the run failed or snoozed by itself, and was not interrupted
+	snoozed bool
 }
 
 // checkNotHalted checks that no move forbids the process to run or publish a message now. The caller holds w.mu.

@@ -203,9 +203,9 @@ func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
 // Only seeds with a leasing source count here, so that each rule is also tested with package driver.
 func TestEveryRuleIsDrawn(t *testing.T) {
 	const seeds = 400 // as many as TestSimulation runs
-	drawn := make(map[string]bool)
+	drawn, exported := make(map[string]bool), exportedRules(t)
 	synctest.Test(t, func(t *testing.T) {
-		for seed := 1; seed <= seeds; seed++ {
+		for seed := 1; seed <= seeds && len(drawn)+len(undrawnRules) < len(exported); seed++ {
 			d := dice(0).at(seed)
 			c, _ := acceptedConfig(t, d, drawConfig)
 			if isGateway(d) || !c.source().leased {
@@ -217,7 +217,6 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 			}
 		}
 	})
-	exported := exportedRules(t)
 	for _, name := range exported {
 		if _, listed := undrawnRules[name]; drawn[name] == listed {
 			t.Errorf("host.%s is drawn: %t, and listed in undrawnRules: %t; it must be one or the other", name, drawn[name], listed)

@@ -328,20 +328,24 @@ func (x *excuses) timesElsewhere(wait history.Wait, due time.Duration) (spans []
 	}
 	for _, f := range w.injected {
 		if f.kind == pause && !f.hits(wait.Process) {
-			stopped(history.Span{From: f.from, To: f.ended}, !w.waitsInMemory(w.byName[name]))
+			stopped(history.Span{From: f.from, To: f.ended}, !x.waitsInMemory(wait, f.fault))
 		}
 	}
 	return spans
 }
 
-// waitsInMemory reports whether m, or an earlier message that holds m's key, is snoozed or has a local retry without
-// a journal. Only that replica knows the message's counts, so it keeps the message during a pause.
-func (w *world) waitsInMemory(m message) bool {
-	retriesInMemory := w.Route == "local" && w.Journal == "none"
-	return slices.ContainsFunc(w.messages[:m.offset+1], func(other message) bool {
-		f := w.failures[other.name()]
-		return f != nil && (f.snoozed || retriesInMemory) && (other.offset == m.offset || w.holdsKeys() && other.key == m.key)
-	})
+// waitsInMemory reports whether a message was waiting in the memory of a replica that was paused: its latest run there
+// has snoozed, or has left a local retry without a journal. Such a message stays unacked, unless it came from the journal.
+func (x *excuses) waitsInMemory(wait history.Wait, paused fault) bool {
+	w := x.w
+	var latest attempt
+	for _, a := range w.attempts[wait.Message] {
+		if a.to <= wait.From {
+			latest = a
+		}
+	}
+	inMemory := latest.snoozed && latest.to < x.lives[wait.Message].stored || w.Route == "local" && w.Journal == "none"
+	return latest.retried && inMemory && paused.hits(latest.process)
 }
 
 // fetchedFrom returns the earliest time at which a replica may have had m, or a message without a handler that
@@ -361,6 +365,7 @@ func (w *world) aftermaths(wait history.Wait, explained []history.Span) (spans [
 	s, m := w.source(), w.byName[wait.Message]
 	// To keep order, a host also releases the unstarted messages that follow an expired delivery of their key.
 	mayBeReleased := wait.Ready > m.at || w.Order == "keep"
+	skips, perSkip := w.inboxSkips(m)
 	for _, e := range append(explained, history.Span{To: wait.Ready}, history.Span{To: wait.From}) {
 		if e.To > wait.To {
 			continue
@@ -369,31 +374,37 @@ func (w *world) aftermaths(wait history.Wait, explained []history.Span) (spans [
 		if s.hasFixedAckTimeout() && mayBeReleased && e.To-m.at > s.MaxHold {
 			after.To += s.MaxHold // after one expired ack timeout, the redelivery may take one more timeout
 		}
-		after.To += w.skippingTime(m, span{after.To, wait.To})
+		skipped := 0
+		for _, at := range skips {
+			if after.To < at && at <= wait.To {
+				skipped++
+			}
+		}
+		after.To += time.Duration(skipped) * perSkip
 		spans = append(spans, after)
 	}
 	return spans
 }
 
-// skippingTime returns how long a message may have waited while the inbox skipped earlier duplicates with
-// the same key. No handler runs during that time.
-func (w *world) skippingTime(m message, during span) (d time.Duration) {
+// inboxSkips returns the times at which the inbox may have skipped a duplicate with m's key, and how long each
+// skip takes. No handler runs during that time.
+func (w *world) inboxSkips(m message) (times []time.Duration, perSkip time.Duration) {
 	if !w.Inbox || w.Order != "keep" {
-		return 0
+		return nil, 0
 	}
-	perSkip := callsPerSkip * w.load.JournalLatency
+	perSkip = callsPerSkip * w.load.JournalLatency
 	for _, rate := range []float64{w.Rate, w.SharedRate} {
 		if rate > 0 { // a duplicate waits for the rate limits too
 			perSkip += time.Duration(float64(time.Second) / rate)
 		}
 	}
 	removed := journalNote(memjournal.Removed)
-	for _, e := range w.events {
-		if during.from < e.At && e.At <= during.to && e.Text == removed && w.byName[e.Message].key == m.key {
-			d += perSkip
+	for i := range w.events {
+		if e := &w.events[i]; e.Text == removed && w.byName[e.Message].key == m.key {
+			times = append(times, e.At)
 		}
 	}
-	return d
+	return times, perSkip
 }
 
 // recoveryTime returns how long messages may still wait after a fault has ended.

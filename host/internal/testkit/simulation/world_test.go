@@ -358,7 +358,7 @@ func (w *world) awaitIdle() {
 		recorded := len(w.events)
 		w.mu.Unlock()
 		time.Sleep(pollInterval)
-		if len(w.remains()) > 0 || w.isBusy(recorded) {
+		if w.isBusy(recorded) || len(w.remains()) > 0 {
 			busyAt = w.now()
 		}
 	}
