@@ -150,6 +150,7 @@ func TestConformFailsAFaultyPlugin(t *testing.T) {
 // If setup fails before any case runs, conform prints one line per error, exits with a status specific to
 // the cause, and writes no report.
 func TestConformSetupErrors(t *testing.T) {
+	t.Parallel()
 	unknown := writeSettings(t, "dir: '{dir}/q'\nlei: x\n")
 	down := writeSettings(t, "dir: /dev/null/q\n")
 	for name, tt := range map[string]struct {
@@ -183,6 +184,7 @@ func TestConformSetupErrors(t *testing.T) {
 
 // A signal stops the run and its plugin processes. No report or temporary file is left.
 func TestConformInterrupted(t *testing.T) {
+	t.Parallel()
 	for sig, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()

@@ -42,6 +42,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestInterruptedDemoPrintsTotalsSoFar(t *testing.T) {
+	t.Parallel()
 	cmd := command(t, "demo", "--pace", "1h", "--log-level", "debug")
 	var out, errs logtest.Log
 	cmd.Stdout, cmd.Stderr = &out, &errs

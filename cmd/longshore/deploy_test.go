@@ -82,6 +82,7 @@ func TestUnitNeverGivesUp(t *testing.T) {
 }
 
 func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
+	t.Parallel()
 	edit := func(old, text string) string { return strings.Replace(fileService, old, text, 1) }
 	address := "127.0.0.1:" + strconv.Itoa(freeport.Hold(t)) // never dialed, because startup fails earlier
 	broker := func(settings string) string {
@@ -126,6 +127,7 @@ func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 }
 
 func TestUnitRestartsACrashedHost(t *testing.T) {
+	t.Parallel()
 	// After SIGSEGV the Go runtime exits with 2, as it does after a panic or a failed
 	// allocation. The kernel's OOM killer sends SIGKILL.
 	for signal, status := range map[syscall.Signal]int{syscall.SIGSEGV: 2, syscall.SIGKILL: -1, syscall.SIGTERM: 0} {

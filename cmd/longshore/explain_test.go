@@ -69,26 +69,26 @@ subscriptions:
 	})
 	for flag, want := range map[string]string{"--verbose": "\n  Result of a crash", "--output=markdown": "\n#### Result of a crash"} {
 		t.Run(flag, func(t *testing.T) {
-			r := finish(t, command(t, "explain", flag, file))
+			r := call(t, "explain", flag, file)
 			if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Count(r.out, want) != 2 {
 				t.Errorf("got status %d, want steps and crash results for both subscriptions:\n%s", r.status, r.out)
 			}
 		})
 	}
 	t.Run("brief and verbose", func(t *testing.T) {
-		r := finish(t, command(t, "explain", "--brief", "--verbose", file))
+		r := call(t, "explain", "--brief", "--verbose", file)
 		if r.status != 2 || !strings.Contains(r.err, "cannot be combined") {
 			t.Errorf("got status %d, want a usage error:\n%s", r.status, r.err)
 		}
 	})
 	t.Run("brief", func(t *testing.T) {
-		r := finish(t, command(t, "explain", "--brief", file))
+		r := call(t, "explain", "--brief", file)
 		if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Contains(r.out, "Result of a crash") {
 			t.Errorf("got status %d, want only the steps:\n%s", r.status, r.out)
 		}
 	})
 	t.Run("json", func(t *testing.T) {
-		r := finish(t, command(t, "explain", "-o", "json", file))
+		r := call(t, "explain", "-o", "json", file)
 		var tables []core.Table
 		if err := json.Unmarshal([]byte(r.out), &tables); err != nil || r.status != 0 {
 			t.Fatalf("got status %d, %v:\n%s", r.status, err, r.err)
@@ -103,14 +103,14 @@ subscriptions:
 	})
 	t.Run("refused", func(t *testing.T) {
 		text := strings.Replace(explainedService, "loopback: true", "loopback: false", 1)
-		r := finish(t, command(t, "explain", service(t, text)))
+		r := call(t, "explain", service(t, text))
 		if r.status != 3 || r.out != "" || strings.Count(r.err, "retry_to: ") != 2 {
 			t.Errorf("got status %d and output %q, want both subscriptions refused:\n%s", r.status, r.out, r.err)
 		}
 	})
 	t.Run("missing command", func(t *testing.T) {
 		text := strings.Replace(explainedService, "    forward: {to: pipe, name: checked}\n    max", "    exec: {command: [longshore-no-such-program]}\n    max", 1)
-		r := finish(t, command(t, "explain", service(t, text)))
+		r := call(t, "explain", service(t, text))
 		if r.status != 0 || !strings.Contains(r.err, "code=L-CHECK") {
 			t.Errorf("got status %d, want the tables with a warning:\n%s", r.status, r.err)
 		}
@@ -118,6 +118,7 @@ subscriptions:
 }
 
 func TestPluginList(t *testing.T) {
+	t.Parallel()
 	r := finish(t, command(t, "plugin", "list"))
 	lines := strings.Split(r.out, "\n")
 	for i, name := range slices.Sorted(slices.Values(transports)) {
@@ -217,7 +218,7 @@ func TestExplainLocalRetries(t *testing.T) {
 		{"", "retry: local, retry_to: {to: broker, name: r}", 3, ":6:80: subscription orders/+ of endpoint broker: retry: contradicts retry_to"},
 		{"", "keep_order: true, by_key: k, retry_to: {to: broker, name: r}", 3, "keep_order: contradicts retry_to; remove retry_to, or set keep_order: false"},
 	} {
-		r := finish(t, command(t, "explain", localService(t, tt.top, tt.fields)))
+		r := call(t, "explain", localService(t, tt.top, tt.fields))
 		if got := strings.Join(strings.Fields(r.out+r.err), " "); r.status != tt.status || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: got status %d, want %d and %q:\n%s%s", tt.fields, r.status, tt.status, tt.want, r.out, r.err)
 		}

@@ -52,7 +52,7 @@ func holdJournal(t *testing.T) *journal.Journal {
 // expect runs longshore, checks its status and a part of its output, and returns stdout.
 func expect(t *testing.T, status int, text string, args ...string) string {
 	t.Helper()
-	r := finish(t, command(t, args...))
+	r := call(t, args...)
 	if r.status != status || !strings.Contains(r.out+r.err, text) {
 		t.Fatalf("%v: got status %d, want %d and %q:\n%s%s", args, r.status, status, text, r.out, r.err)
 	}

@@ -35,7 +35,7 @@ func wantRefusal(t *testing.T, file, problem string, fields ...string) {
 	var got []string
 	for _, m := range offeredLine.FindAllStringSubmatch(offer, -1) {
 		got = append(got, m[2])
-		fixed := finish(t, command(t, "explain", service(t, paste(file, m[1]))))
+		fixed := call(t, "explain", service(t, paste(file, m[1])))
 		// A lossy subscription can still lack a destination for its copies.
 		if fixed.status != 0 && (m[2] != "lossy" || strings.Contains(fixed.err, problem)) {
 			t.Errorf("the line %q does not fix the file:\n%s", m[1], fixed.err)
@@ -202,7 +202,7 @@ subscriptions:
 			if tt.letters == 0 {
 				return
 			}
-			letters := finish(t, command(t, "dlq", "export", path, "--all")).out
+			letters := call(t, "dlq", "export", path, "--all").out
 			if strings.Count(letters, "\n") != tt.letters || !strings.Contains(letters, "[ OK ] mounted") {
 				t.Errorf("got these dead letters, want %d whole lines:\n%s", tt.letters, letters)
 			}

@@ -12,15 +12,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/cmd/longshore/internal/cli"
 	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // bin is the directory that holds longshore and its plugins, as in a release.
@@ -53,6 +57,11 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
+		// Commands that run in this process have no plugins beside their executable.
+		if err := os.Setenv(handshake.EnvPluginDir, bin); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
 		return m.Run()
 	}())
 }
@@ -66,7 +75,7 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), args...)
-	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "XDG_DATA_HOME=")
+	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "XDG_DATA_HOME=", handshake.EnvPluginDir+"=")
 	cmd.WaitDelay = waittest.Timeout
 	return cmd
 }
@@ -89,6 +98,22 @@ func run(t *testing.T, file, input string, args ...string) result {
 	cmd := command(t, append([]string{"run", file}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	return finish(t, cmd)
+}
+
+// inProcess lists the commands that call runs in the test's process, because starting longshore
+// takes longer than their work. The other commands depend on their process's streams, signals or executable.
+var inProcess = []string{"dlq", "erase", "explain", "find", "journal", "retries", "scheduled", "status"}
+
+// call runs a command that needs no input until it ends.
+func call(t *testing.T, args ...string) result {
+	t.Helper()
+	if !slices.Contains(inProcess, args[0]) {
+		return finish(t, command(t, args...))
+	}
+	var out, errs logtest.Log
+	app := cli.App{Args: args, Out: &out, Err: &errs, Environ: os.Environ(), Lookup: os.LookupEnv}
+	status := app.Main()
+	return result{status, out.String(), errs.String()}
 }
 
 // finish runs cmd until it exits, and checks that its plugins have exited too.

@@ -152,6 +152,7 @@ func TestRunExportsLinkedSpansAndMetrics(t *testing.T) {
 }
 
 func TestRunSurvivesAFailingCollectorAndHidesItsCredentials(t *testing.T) {
+	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	logged := runRetriedOnce(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+server.URL, "OTEL_EXPORTER_OTLP_HEADERS=Bearer hunter2",

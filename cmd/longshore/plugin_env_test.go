@@ -18,6 +18,7 @@ import (
 const testPlugin = "github.com/longshore-go/longshore/internal/testkit/testplugin/longshore-transport-test"
 
 func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
+	t.Parallel()
 	plugin := programtest.Path(t, testPlugin)
 	dir := t.TempDir()
 	service, dump := filepath.Join(dir, "service.yaml"), filepath.Join(dir, "env")
@@ -41,6 +42,7 @@ func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
 }
 
 func TestConformNamesMissingAndWithheldVariables(t *testing.T) {
+	t.Parallel()
 	plugin := programtest.Path(t, testPlugin)
 	cmd := command(t, "conform", plugin, "--env", "LONGSHORE_TEST_*", "--env", "CLOUD_R*", "--env", "TYPO_*")
 	cmd.Env = append(cmd.Environ(), control.EnvMode+"=refuses", "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")

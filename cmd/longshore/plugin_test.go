@@ -100,6 +100,7 @@ subscriptions: [{from: io, name: a, max_attempts: 1, forward: {to: io, name: b}}
 }
 
 func TestLockNeedsNoSecrets(t *testing.T) {
+	t.Parallel()
 	file := service(t, `secrets: {password: missing.txt}
 endpoints:
   b:
@@ -174,6 +175,7 @@ func (u pluginUser) editLock(serviceFile string, edit func(plugins map[string]lo
 }
 
 func TestLockDowngradesOnlyIfAsked(t *testing.T) {
+	t.Parallel()
 	u, file := pluginUser{t, t.TempDir()}, service(t, pipeService)
 	u.expect(0, "pipe 0.1.0", "plugin", "lock", file)
 	sum := "sha256:" + strings.Repeat("ab", 32)
@@ -190,6 +192,7 @@ func TestLockDowngradesOnlyIfAsked(t *testing.T) {
 }
 
 func TestSyncOfAServiceFileNeedsOnlyItsOwnPlugins(t *testing.T) {
+	t.Parallel()
 	u, file := pluginUser{t, t.TempDir()}, service(t, pipeService)
 	pluginUser{t, t.TempDir()}.expect(0, "Wrote", "plugin", "lock", file)
 	u.editLock(file, func(plugins map[string]lockfile.Plugin) { plugins["unused"] = lockfile.Plugin{} })

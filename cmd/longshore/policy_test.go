@@ -19,6 +19,7 @@ import (
 // on_exit is merged per exit status. The subscription overrides the endpoint's defaults, which override the
 // file's defaults. Statuses that none of them lists keep their built-in outcome.
 func TestOnExitIsMergedAcrossLevels(t *testing.T) {
+	t.Parallel()
 	const text = `
 endpoints:
   pipe:
@@ -62,6 +63,7 @@ subscriptions:
 
 // A fail_fast outcome stops the service with exit status 6.
 func TestExitStatusThatStopsTheService(t *testing.T) {
+	t.Parallel()
 	file := service(t, `
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true}}
@@ -144,8 +146,9 @@ func enveloped(name, value, payload string) string {
 }
 
 func TestExplainListsExitStatuses(t *testing.T) {
+	t.Parallel()
 	text := strings.Replace(execService("exit 1", "    max_attempts: 3\n"), "trim_newline: true", "on_exit: {1: give_up}", 1)
-	r := finish(t, command(t, "explain", service(t, text)))
+	r := call(t, "explain", service(t, text))
 	for _, want := range []string{"  exit status 1  ", "  exit status 65 ", "  exit status 70 "} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("the output lacks %q:\n%s", want, r.out)
@@ -155,6 +158,7 @@ func TestExplainListsExitStatuses(t *testing.T) {
 
 // An invalid default is reported once, at the line of the default, although two subscriptions inherit it.
 func TestRefusedDefault(t *testing.T) {
+	t.Parallel()
 	file := service(t, `
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true}}
@@ -173,12 +177,13 @@ subscriptions:
 
 // The CLI rewrites the host's warnings by matching their text, so this test gets them from a real host.
 func TestStartupWarningsUseServiceFileNames(t *testing.T) {
+	t.Parallel()
 	file := service(t, `endpoints:
   in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, session_expiry: 1h}}
 subscriptions:
   - {from: in, name: orders, exec: {command: [cat]}, max_attempts: 3, backoff: {delays: [1h]}, lossy: true}
 `)
-	r := finish(t, command(t, "explain", "-o", "json", file)) // explain does not connect
+	r := call(t, "explain", "-o", "json", file) // explain does not connect
 	for _, want := range []string{
 		"add journal: {path: FILE}",
 		"discard a message: exit status 65, exit status 70, a failed last attempt",

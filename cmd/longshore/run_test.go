@@ -48,6 +48,7 @@ subscriptions:
 const dropBadInput = "defaults: {exec: {on_exit: {65: drop}}}\n"
 
 func TestLastLineNeedsNoNewline(t *testing.T) {
+	t.Parallel()
 	r := run(t, service(t, forwardingService), "[orders] one\n[orders] two\n[orders] three")
 	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["checked"]) != 3 || len(got) != 1 {
 		t.Errorf("got status %d and %v, want three lines on checked:\n%s", r.status, got, r.err)
@@ -55,6 +56,7 @@ func TestLastLineNeedsNoNewline(t *testing.T) {
 }
 
 func TestDeadLetterOnAnotherTransportIsReadBackWithItsCause(t *testing.T) {
+	t.Parallel()
 	endpoints := fmt.Sprintf(`
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true, plain_output: true}}
@@ -85,6 +87,7 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
 }
 
 func TestSamplePipeServiceFileRuns(t *testing.T) {
+	t.Parallel()
 	r := run(t, "internal/config/testdata/good/pipe.yaml", "[orders] one\n[returns] two\nthree\n")
 	if r.status != 6 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
@@ -96,6 +99,7 @@ func TestSamplePipeServiceFileRuns(t *testing.T) {
 
 // Even with debug logging and a failing handler, standard output contains only message lines.
 func TestStandardOutputContainsOnlyMessages(t *testing.T) {
+	t.Parallel()
 	file := service(t, execService(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, dropBadInput))
 	r := run(t, file, "[orders] one\n[orders] bad\n[orders] two\n", "--log-level", "debug")
 	if r.status != 0 {
@@ -179,6 +183,7 @@ func TestBrokenPipe(t *testing.T) {
 }
 
 func TestExitStatusesBecomeOutcomes(t *testing.T) {
+	t.Parallel()
 	script := `read -r x
 case $x in
 ack) echo "acked at $LONGSHORE_ATTEMPT" ;;
@@ -288,6 +293,7 @@ func TestStartupErrors(t *testing.T) {
 
 // When a subscription is declared twice, the error recommends using two endpoints. This test checks that advice.
 func TestTwoEndpointsReadOneTopicInTwoGroups(t *testing.T) {
+	t.Parallel()
 	endpoints := fmt.Sprintf(`
 endpoints:
   pipe: {transport: pipe, stdio: true}
@@ -353,6 +359,7 @@ func TestClosedStandardErrorDoesNotStopTheService(t *testing.T) {
 }
 
 func TestDestinationNameFromTheEnvironment(t *testing.T) {
+	t.Parallel()
 	text := strings.Replace(forwardingService, "name: checked", "name: \"${env:LONGSHORE_TEST_KEY}\"", 1)
 	cmd := command(t, "run", service(t, text))
 	cmd.Env = append(cmd.Env, "LONGSHORE_TEST_KEY=other")

@@ -21,6 +21,7 @@ import (
 )
 
 func TestForwardTemplateStopsAtTheKeyLimitOfAStreamFile(t *testing.T) {
+	t.Parallel()
 	r := run(t, service(t, `
 x-split: &split
   from: in
@@ -40,6 +41,7 @@ subscriptions: [{<<: *split, name: a}, {<<: *split, name: b}, {<<: *split, name:
 }
 
 func TestManyUnknownSettingsAreCounted(t *testing.T) {
+	t.Parallel()
 	settings := ""
 	for i := range 15 {
 		settings += fmt.Sprintf("k%d: 1, ", i)
@@ -51,6 +53,7 @@ func TestManyUnknownSettingsAreCounted(t *testing.T) {
 }
 
 func TestRetriedMessageReachesItsDeviceAndSecretsStayOutOfTheLog(t *testing.T) {
+	t.Parallel()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -221,6 +221,7 @@ func TestShellToolsEnforceTheLock(t *testing.T) {
 }
 
 func TestMissingScriptFailsBeforeAnyDelivery(t *testing.T) {
+	t.Parallel()
 	file := service(t, `
 endpoints:
   p: {transport: pipe, stdio: true, settings: {loopback: true}}

@@ -72,6 +72,7 @@ func (s *runningService) send(t *testing.T, lines string) {
 
 // SIGTERM and SIGINT stop an idle service whose input stays open.
 func TestSignalStops(t *testing.T) {
+	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {
 			s := start(t, service(t, forwardingService))
@@ -97,6 +98,7 @@ func TestSignalWaitsForCommands(t *testing.T) {
 
 // A second signal makes the service exit immediately and kills its running commands.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
+	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`sleep 600 & echo $! > %s; wait`, pidFile)
 	s := start(t, service(t, execService(script, "")), "--drain-limit", "1h")
@@ -143,6 +145,7 @@ func TestAbandonedCopies(t *testing.T) {
 
 // After the service is killed with SIGKILL, its plugins and commands exit too.
 func TestKillLeavesNothing(t *testing.T) {
+	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	s := start(t, service(t, execService(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))
 	s.send(t, "[orders] x\n")

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
+	"github.com/longshore-go/longshore/plugins/file"
 )
 
 // transportSetup is one configuration of a transport. Each one is a row in the capability table.
@@ -97,12 +98,9 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 // register declares the subscription of s, and the endpoint "disk" for its copies and dead letters.
 func (s transportSetup) register(t *testing.T, h *host.Host, transport string, rules []host.Rule) {
 	t.Helper()
-	built := func(name string) host.Plugin {
-		p := host.Plugin{Name: name, Path: plugin(name)}
-		if name == "pipe" {
-			p.Stdio = &host.Stdio{}
-		}
-		return p
+	built := host.Plugin{Name: transport, Path: plugin(transport)}
+	if transport == "pipe" {
+		built.Stdio = &host.Stdio{}
 	}
 	object := func(text string) map[string]any {
 		m := map[string]any{}
@@ -111,8 +109,8 @@ func (s transportSetup) register(t *testing.T, h *host.Host, transport string, r
 		}
 		return m
 	}
-	in := h.Endpoint("in", built(transport), object(s.settings))
-	disk := h.Endpoint("disk", built("file"), object(`{"path": "disk.ss"}`))
+	in := h.Endpoint("in", built, object(s.settings))
+	disk := h.Endpoint("disk", host.Plugin{InProcess: file.New()}, object(`{"path": "disk.ss"}`))
 	if s.retryTo {
 		rules = append(rules, host.RetryTo(disk.To("retries")))
 	}
