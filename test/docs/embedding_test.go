@@ -75,8 +75,8 @@ func TestEmbeddingGuide(t *testing.T) {
 	t.Run("one binary needs no plugin", func(t *testing.T) {
 		t.Parallel()
 		dir := newModule(t, applyDiff(t, program, blockUnder(t, "One binary", "diff")))
-		run(t, dir, "go build\n"+orders+" | env -i ./shop"+fails, shipped, dead)
-		run(t, dir, orders+" | go run ."+fails, shipped, "plugin process started")
+		// With an empty environment, the program can neither find a plugin nor build one.
+		run(t, dir, orders+" | go run -exec 'env -i' ."+fails, shipped, dead, "plugin process started")
 	})
 	t.Run("snippets compile", func(t *testing.T) {
 		t.Parallel()

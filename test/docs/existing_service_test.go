@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -44,10 +45,11 @@ func TestExistingServiceGuideQuotesItsExample(t *testing.T) {
 
 func TestExistingServiceSurvivesSIGHUPAndFinishesItsRequestsAtSIGTERM(t *testing.T) {
 	t.Parallel()
-	dir := newModule(t, filetest.Text(t, existingServiceExample+"main.go"))
-	writeFile(t, dir, "shop.go", filetest.Text(t, existingServiceExample+"shop.go"))
-	run(t, dir, "go build")
-	run(t, dir, "./shop explain", "orders on stream (file)")
+	dir := t.TempDir()
+	if err := programtest.BuildInto(dir, "./examples/existing-service"); err != nil {
+		t.Fatal(err)
+	}
+	run(t, dir, "./existing-service explain", "orders on stream (file)")
 
 	first := startShop(t, dir)
 	first.Process.Signal(syscall.SIGHUP)
@@ -85,7 +87,7 @@ type runningShop struct {
 func startShop(t *testing.T, dir string) runningShop {
 	t.Helper()
 	api, internal := fmt.Sprint("127.0.0.1:", freeport.Hold(t)), fmt.Sprint("127.0.0.1:", freeport.Hold(t))
-	s := runningShop{exec.CommandContext(t.Context(), filepath.Join(dir, "shop"), "-listen", api, "-internal", internal), t, api, new(logtest.Log)}
+	s := runningShop{exec.CommandContext(t.Context(), filepath.Join(dir, "existing-service"), "-listen", api, "-internal", internal), t, api, new(logtest.Log)}
 	s.Dir, s.Env, s.Stderr = dir, []string{}, s.log
 	if err := s.Start(); err != nil {
 		t.Fatal(err)

@@ -74,14 +74,12 @@ func TestRecipes(t *testing.T) {
 		for _, page := range []string{"outage.md", "key-order.md", "consumer-group.md", "other-frameworks.md"} {
 			code += strings.Join(codeBlocks(t, filetest.Text(t, "../../docs/guides/"+page), "go"), "")
 		}
-		dir := newModule(t, code)
+		dir := newScheduledModule(t) // one module for all pages, because each link takes seconds
+		writeFile(t, dir, "main.go", code)
 		if err := os.CopyFS(dir, os.DirFS("testdata/recipes")); err != nil {
 			t.Fatal(err)
 		}
 		run(t, dir, "go test -vet=off -cpu 1", "PASS") // hours of fake time pass faster on one thread
-	})
-	t.Run("scheduled messages", func(t *testing.T) {
-		run(t, newScheduledModule(t), "go test -vet=off -cpu 1", "PASS")
 	})
 	t.Run("watermill handler compiles", func(t *testing.T) {
 		dir := t.TempDir()
