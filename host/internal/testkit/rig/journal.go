@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -94,7 +96,7 @@ func (j FullDiskJournal) WriteLocal(ctx context.Context, b localretry.Batch) err
 
 // NewLetterStore returns a journal with n dead letters from the subscription "orders".
 func NewLetterStore(t *testing.T, n int) *LetterStore {
-	s, path := &LetterStore{T: t}, filepath.Join(t.TempDir(), "journal.db")
+	s, path := &LetterStore{T: t}, newJournalFile(t)
 	var err error
 	s.J, err = journal.Open(path)
 	s.Check(err)
@@ -106,10 +108,42 @@ func NewLetterStore(t *testing.T, n int) *LetterStore {
 	return s
 }
 
+// emptyJournal returns the bytes of a new journal. Copying them is much faster than running the migrations.
+var emptyJournal = sync.OnceValues(func() ([]byte, error) {
+	dir, err := os.MkdirTemp("", "journal")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "empty.db")
+	j, err := journal.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.Close(); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(path)
+})
+
+// newJournalFile returns the path of an empty SQLite journal.
+func newJournalFile(t *testing.T) string {
+	t.Helper()
+	data, err := emptyJournal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "journal.db")
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // OpenSQLite opens a journal that closes after the test's hosts have stopped.
 func OpenSQLite(t *testing.T) *journal.Journal {
 	t.Helper()
-	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	j, err := journal.Open(newJournalFile(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,11 +160,11 @@ func RetryOnceAfter(delay time.Duration) host.Handler[[]byte] {
 	}
 }
 
-// ServeOrders starts a host with the lossy subscription "orders". opts may include host.WithDefaults.
+// ServeOrders starts a host with the subscription "orders".
 func ServeOrders(t *testing.T, q *Queues, h host.Handler[[]byte], opts ...host.Option) *Service {
 	t.Helper()
-	s := NewLosslessService(opts...)
-	host.Handle(Attach(s.Host, "in", q).Subscription("orders"), h, host.Lossy())
+	s := NewService(t, opts...)
+	host.Handle(Attach(s.Host, "in", q).Subscription("orders"), h)
 	s.Launch(t)
 	synctest.Wait()
 	return s
@@ -155,7 +189,7 @@ func NewBreakableJournal(t *testing.T) *BreakableJournal {
 // with the options in send.
 func ServeDelaying(t *testing.T, q *Queues, send []host.SendOption, opts ...host.Option) (*Service, *host.Publisher[[]byte]) {
 	t.Helper()
-	s := NewService(opts...)
+	s := NewService(t, opts...)
 	in := Attach(s.Host, "in", q)
 	p := host.To[[]byte](s.Host, in.To("later"))
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {

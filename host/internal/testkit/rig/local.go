@@ -32,7 +32,7 @@ type Local struct {
 	Sub    *host.Subscription
 	Began  time.Time
 
-	Lossless bool // makes Declare use NewLosslessService instead of NewService
+	Lossy bool // makes Declare use NewLossyService
 
 	Mu   sync.Mutex
 	Runs []string
@@ -46,10 +46,10 @@ func (r *Local) Declare() *host.Subscription {
 	} else if r.Store != nil {
 		opts = append(opts, host.WithJournal(r.Store.J))
 	}
-	if r.Lossless {
-		r.Service = NewLosslessService(opts...)
+	if r.Lossy {
+		r.Service = NewLossyService(opts...)
 	} else {
-		r.Service = NewService(opts...)
+		r.Service = NewServiceWithoutJournal(opts...) // opts has the journal, if there is one
 	}
 	r.In = r.Endpoint("in", r.Broker.Plugin(r.Source), nil)
 	r.Sub = r.In.Subscription("orders", r.Window...)
@@ -114,7 +114,7 @@ func (r *Local) DeadLetters() (payloads []string) {
 
 // RouteOrders declares a subscription with the types placed and cancelled.
 func (r *Local) RouteOrders(rules ...host.Rule) *host.Router {
-	orders := host.HandleTypes(r.Declare(), append(rules, host.MaxAttempts(3), host.StoreDeadLetters())...)
+	orders := host.HandleTypes(r.Declare(), append(rules, host.MaxAttempts(3))...)
 	host.On(orders, "placed", Recorded[OrderPlaced](r))
 	host.On(orders, "cancelled", Recorded[orderCancelled](r))
 	return orders
@@ -135,11 +135,21 @@ func (r *Local) ExpectLetter(cause string) {
 	}
 }
 
+// NewLocal returns a Local with a SQLite journal if journaled is true. Otherwise the test must set Wrap or
+// Lossy, or give the subscription a place for dead letters.
 func NewLocal(t *testing.T, source core.Capabilities, journaled bool) *Local {
 	r := &Local{T: t, Broker: hosttest.NewBroker(), Source: source, Began: time.Now()}
 	if journaled {
 		r.Store = NewLetterStore(t, 0)
 	}
+	return r
+}
+
+// NewLocalWithoutJournal returns a Local for a test of running without a journal. Startup then requires a
+// place for dead letters, so Opts sends them to "dead" after ten attempts.
+func NewLocalWithoutJournal(t *testing.T, source core.Capabilities) *Local {
+	r := NewLocal(t, source, false)
+	r.Opts = []host.Option{host.WithDefaults(host.MaxAttempts(10), host.DeadLetterTo(Dest("in", "dead")))}
 	return r
 }
 
@@ -153,11 +163,12 @@ func AcksOnly() core.Capabilities {
 
 // WithAndWithoutJournal runs a test twice: with retries in a journal, and in memory.
 func WithAndWithoutJournal(t *testing.T, source core.Capabilities, test func(*testing.T, *Local)) {
-	for name, journaled := range map[string]bool{"journal": true, "in place": false} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, NewLocal(t, source, journaled)) })
-		})
-	}
+	t.Run("journal", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, NewLocal(t, source, true)) })
+	})
+	t.Run("without a journal", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, NewLocalWithoutJournal(t, source)) })
+	})
 }
 
 // FailsAsNamed fails as many attempts as the payload specifies: "x!2" fails its first two.
