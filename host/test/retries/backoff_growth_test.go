@@ -4,67 +4,59 @@ package retries_test
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
 // The backoff grows with each attempt, whether the count comes from the broker, from the copy's header,
 // or from the host's own record of the message.
 func TestBackoffGrows(t *testing.T) {
-	kinds := map[string]core.Capabilities{
-		"queue":          hosttest.Queue(),
-		"counting queue": hosttest.CountingQueue(),
-		"delay queue":    hosttest.DelayQueue(),
-		"counting topic": hosttest.CountingTopic(),
-		"session":        hosttest.Session(),
-		"stream":         hosttest.Stream(),
-	}
-	for name, kind := range kinds {
-		for _, capped := range []bool{false, true} {
-			t.Run(name+map[bool]string{true: ", with an attempt limit"}[capped], func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					b := hosttest.NewBroker()
-					b.Source("orders", kind)
-					h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
-					in := h.Endpoint("in", host.Plugin{Name: "mqtt"}, nil)
-					begun := time.Now()
-					var runs []time.Duration
-					rules := []host.Rule{host.Backoff(host.Exponential(time.Second, time.Minute).Jitter(0))}
-					if capped {
-						rules = append(rules, host.MaxAttempts(9))
+	unlimited := []host.Rule{host.NoDefaults(), host.Lossy()}
+	for name, tt := range map[string]struct {
+		source    core.Capabilities
+		journaled bool
+		rules     []host.Rule
+		route     core.RetryKind
+	}{
+		"local retry":             {hosttest.Queue(), true, nil, core.RetryLocal},
+		"nack":                    {hosttest.CountingTopic(), true, nil, core.RetryNack},
+		"copy":                    {hosttest.Session(), true, []host.Rule{viaCopies}, core.RetryCopy},
+		"copy, no journal":        {hosttest.Stream(), false, nil, core.RetryCopy},
+		"held nack, no journal":   {hosttest.CountingQueue(), false, nil, core.RetryNack},
+		"lossy copy":              {hosttest.Queue(), false, unlimited, core.RetryCopy},
+		"lossy nack, not counted": {hosttest.DelayQueue(), false, unlimited, core.RetryNack},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLocal(t, tt.source, tt.journaled)
+				calls := 0
+				r.Start(func(context.Context, *rig.RawMessage) error {
+					calls++
+					if calls%5 != 0 {
+						return rig.ErrBroken
 					}
-					host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
-						runs = append(runs, time.Since(begun).Round(time.Millisecond))
-						if len(runs) < 5 {
-							return errors.New("not yet")
-						}
-						return nil
-					}, rules...)
-					s := hosttest.Start(t, h, b)
-					b.Deliver("orders", hosttest.Text("a"))
-					s.Wait()
-					want := []time.Duration{0, time.Second, 3 * time.Second, 7 * time.Second, 15 * time.Second}
-					if diff := cmp.Diff(want, runs); diff != "" {
-						t.Errorf("runs at (-want +got):\n%s", diff)
+					return nil
+				}, append(tt.rules, host.Backoff(host.Exponential(time.Second, time.Minute).Jitter(0)))...)
+				runTimes := func(payload string) (times []string) {
+					r.Send(payload)
+					for _, run := range r.After(20 * time.Second) {
+						_, at, _ := strings.Cut(run, "@")
+						times = append(times, at)
 					}
-					// The next message starts again with the shortest delay.
-					begun, runs = time.Now(), nil
-					b.Deliver("orders", hosttest.Text("b"))
-					s.Wait()
-					if len(runs) != 5 || runs[1] != time.Second {
-						t.Errorf("the next message ran at %v", runs)
-					}
-				})
+					return times
+				}
+				r.Expect("[0s 1s 3s 7s 15s]", runTimes("a"))
+				r.Expect("[20s 21s 23s 27s 35s]", runTimes("b")) // the next message starts again with the shortest delay
+				r.Expect(fmt.Sprint(tt.route), routeTaken(r))
 			})
-		}
+		})
 	}
 }

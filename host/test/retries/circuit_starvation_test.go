@@ -23,7 +23,7 @@ import (
 // newCircuitService returns a service on the memory transport. The hosttest broker would disable the
 // automatic window.
 func newCircuitService(t *testing.T, source core.Capabilities, opts ...host.Option) (*rig.Service, *memory.Broker, *host.Endpoint) {
-	s, broker := rig.NewService(opts...), memtest.Broker(t)
+	s, broker := rig.NewService(t, opts...), memtest.Broker(t)
 	return s, broker, rig.AttachMemory(s.Host, "in", broker, settings.Settings{}.With("orders", source))
 }
 
@@ -38,13 +38,13 @@ func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
 				return rig.ErrBroken
 			}
 			return nil
-		}, touchyCircuit, rig.Every(time.Millisecond))
+		}, touchyCircuit, rig.Every(time.Millisecond), host.MaxAttempts(1000))
 		s.Launch(t)
 		broker.Publish("orders", memory.Text("bad"), memory.Text("bad"), memory.Text("bad"))
 		time.Sleep(time.Minute)
 		broker.Publish("orders", memory.Text("good"))
 		time.Sleep(time.Minute)
-		if got := broker.Totals("orders"); got.Acked != 1 {
+		if got := broker.Totals("orders"); got.Acked != 1 { // the bad messages are nacked
 			t.Errorf("got %v, want the good message acked", got)
 		}
 	})
@@ -68,7 +68,7 @@ func TestProbeThatWaitsForItsDestinationLetsAnotherMessageProbe(t *testing.T) {
 		broker.Publish("orders", memory.Text("trips"))
 		synctest.Wait()
 		broker.Publish("orders", memory.Text("publishes"), memory.Text("unrelated"))
-		time.Sleep(time.Minute)
+		time.Sleep(30 * time.Second) // after a minute, the journal would take over the waiting publish
 		if got := broker.Totals("orders"); got.Acked != 1 {
 			t.Errorf("got %v, want the unrelated message acked", got)
 		}

@@ -31,9 +31,9 @@ type fleet struct {
 	crashes atomic.Int32
 }
 
-func (f *fleet) supervise(ctx context.Context, name string) {
+func (f *fleet) supervise(ctx context.Context, t *testing.T, name string) {
 	for delay := time.Duration(0); ctx.Err() == nil; delay = max(10*time.Second, 2*delay) {
-		f.runReplica(ctx, name)
+		f.runReplica(ctx, t, name)
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
@@ -41,14 +41,14 @@ func (f *fleet) supervise(ctx context.Context, name string) {
 	}
 }
 
-func (f *fleet) runReplica(ctx context.Context, name string) {
+func (f *fleet) runReplica(ctx context.Context, t *testing.T, name string) {
 	j := f.db.Open(name, nil)
 	defer j.Kill()
 	var journal host.Journal = j
 	if f.unshared {
 		journal = j.Alone()
 	}
-	s := rig.NewService(host.WithJournal(journal))
+	s := rig.NewService(t, host.WithJournal(journal))
 	orders := s.Endpoint("in", f.broker.Plugin(f.source), nil).Subscription("orders")
 	host.Handle(orders, func(ctx context.Context, m *rig.RawMessage) error {
 		if string(m.Value) == "boom" {
@@ -64,7 +64,7 @@ func (f *fleet) runReplica(ctx context.Context, name string) {
 		case <-time.After(20 * time.Second):
 		}
 		return ctx.Err()
-	}, host.Workers(4), host.MaxAttempts(10), host.StoreDeadLetters())
+	}, host.Workers(4))
 	_ = s.Run(ctx) // Run returns an error after each crash
 }
 
@@ -83,7 +83,7 @@ func TestMessageCrashesAServiceFourTimes(t *testing.T) {
 				ctx, stop := context.WithCancel(t.Context())
 				var replicas sync.WaitGroup
 				for i := range f.replicas {
-					replicas.Go(func() { f.supervise(ctx, fmt.Sprint(i)) })
+					replicas.Go(func() { f.supervise(ctx, t, fmt.Sprint(i)) })
 					synctest.Wait()
 				}
 				time.Sleep(5 * time.Second)

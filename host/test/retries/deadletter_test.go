@@ -57,7 +57,7 @@ func TestDeadLetterLoopsAreDetectedAtStartup(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
 			in := rig.Attach(s.Host, "in", rig.NewQueues())
 			for sub, rules := range c.subs {
 				host.Handle(in.Subscription(sub), rig.Acks, rules...)
@@ -98,7 +98,7 @@ func TestRejectedDestinationNamesItsRule(t *testing.T) {
 			Message: "this endpoint dials to read", Fix: "name a destination on another endpoint",
 		}}}
 	}
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in, out := rig.Attach(s.Host, "in", rig.NewQueues()), rig.Attach(s.Host, "out", q)
 	nothing := out.To("nothing")
 	host.Handle(in.Subscription("a"), rig.Acks, host.RetryTo(nothing), host.MaxAttempts(2))
@@ -120,7 +120,7 @@ func TestRejectedDestinationNamesItsRule(t *testing.T) {
 func TestCopiesNeedHeaders(t *testing.T) {
 	plain := rig.NewQueues()
 	plain.Publishing.Headers = core.HeadersNone
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in, out := rig.Attach(s.Host, "in", rig.NewQueues()), rig.Attach(s.Host, "out", plain)
 	host.Handle(in.Subscription("a"), rig.Acks, host.RetryTo(out.To("x")), host.MaxAttempts(2))
 	e := rig.StartError(t, s)
@@ -150,7 +150,7 @@ func TestForwardLoopsAreDetectedAtStartup(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
 			in := rig.Attach(s.Host, "in", rig.NewQueues())
 			for sub, rules := range c.subs {
 				host.Handle(in.Subscription(sub), rig.Acks, rules...)

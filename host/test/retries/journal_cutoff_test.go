@@ -35,7 +35,7 @@ func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rule
 		Profiles: []settings.Profile{settings.ProfileOf(source)}, SessionTimeout: core.Duration(45 * time.Second),
 	})
 	for i := range replicas {
-		s := rig.NewService(host.WithJournal(db.Open(fmt.Sprint(i), func(_ context.Context, _ memjournal.Call, transact func()) error {
+		s := rig.NewService(t, host.WithJournal(db.Open(fmt.Sprint(i), func(_ context.Context, _ memjournal.Call, transact func()) error {
 			if i == 0 && g.cut.Load() || g.away.Load() {
 				return rig.ErrStuck
 			}

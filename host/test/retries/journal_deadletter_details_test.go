@@ -45,7 +45,7 @@ func TestDeadLettersHaveABoundedTypeThatReplaysUpdate(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q, store := rig.NewQueues(), rig.NewLetterStore(t, 0)
-				s := rig.NewService(host.WithJournal(store.J))
+				s := rig.NewService(t, host.WithJournal(store.J))
 				in := rig.Attach(s.Host, "in", q)
 				dead := host.StoreDeadLetters()
 				if way != "stored" {

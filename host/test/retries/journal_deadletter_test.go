@@ -4,7 +4,6 @@ package retries_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -30,7 +29,7 @@ func TestReplayRepeatsThePolicyWithoutPublishing(t *testing.T) {
 						return nil
 					}
 					return fmt.Errorf("%s/%d", m.Value, m.Attempt())
-				}, host.MaxAttempts(2), host.Backoff(host.Constant(time.Second).Jitter(0)))
+				}, viaCopies, host.MaxAttempts(2), rig.Every(time.Second))
 				time.Sleep(2500 * time.Millisecond)
 				l := store.Letters()[0]
 				store.Expect("in orders one [] one/2 2", l.Endpoint, l.Subscription, string(l.Message.Payload), l.Message.Headers, l.Error, l.Attempts)
@@ -80,7 +79,7 @@ func TestDeadLettersAndReplaysWaitForAFailingJournal(t *testing.T) {
 		j := &fullDisk{Journal: store.J}
 		j.full.Store(true)
 		q.Put("orders", "one")
-		opts := []host.Option{host.WithJournal(j), host.WithDefaults(host.StoreDeadLetters())}
+		opts := []host.Option{host.WithJournal(j), host.WithDefaults(host.MaxAttempts(1))}
 		rig.StopAtOnce(t, rig.ServeOrders(t, q, rig.Retries, opts...))
 		s := rig.ServeOrders(t, q, rig.Retries, opts...)
 		store.Expect("[one] 0", q.Left("orders"), len(store.Letters()))
@@ -100,7 +99,7 @@ func TestReplayStopsAfterAFailedTrialAndKeepsTheLetters(t *testing.T) {
 	for _, result := range []error{rig.ErrBroken, host.Drop(nil), host.Leave()} {
 		synctest.Test(t, func(t *testing.T) {
 			store := rig.NewLetterStore(t, 20)
-			store.Serve(rig.NewQueues(), func(context.Context, *rig.RawMessage) error { return result }, host.Workers(8))
+			store.Serve(rig.NewQueues(), func(context.Context, *rig.RawMessage) error { return result }, host.Workers(8), host.MaxAttempts(1))
 			store.ReplayAll(dlq.ReplayOptions{})
 			store.Expect("stopped succeeded=0 failed=5 stored=20", store.After(2*time.Second))
 			store.ReplayAll(dlq.ReplayOptions{KeepGoing: true})
@@ -110,12 +109,20 @@ func TestReplayStopsAfterAFailedTrialAndKeepsTheLetters(t *testing.T) {
 }
 
 func TestReplayCountsUnlimitedRetriesAndAckedPanicsAsFailures(t *testing.T) {
-	for _, h := range []host.Handler[[]byte]{rig.Retries, func(context.Context, *rig.RawMessage) error { panic("broken") }} {
-		synctest.Test(t, func(t *testing.T) {
-			store := rig.NewLetterStore(t, 1)
-			store.ReplayAll(dlq.ReplayOptions{})
-			rig.ServeOrders(t, rig.NewQueues(), h, host.WithJournal(store.J), host.WithDefaults(host.OnPanic(host.AsAck)))
-			store.Expect("done succeeded=0 failed=1 stored=1", store.After(time.Second))
+	for name, tt := range map[string]struct {
+		handler host.Handler[[]byte]
+		rule    host.Rule
+	}{
+		"lossy, unlimited retries": {rig.Retries, host.Lossy()},
+		"acked panic":              {func(context.Context, *rig.RawMessage) error { panic("broken") }, host.OnPanic(host.AsAck)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := rig.NewLetterStore(t, 1)
+				store.ReplayAll(dlq.ReplayOptions{})
+				rig.ServeOrders(t, rig.NewQueues(), tt.handler, host.WithJournal(store.J), host.WithDefaults(tt.rule))
+				store.Expect("done succeeded=0 failed=1 stored=1", store.After(time.Second))
+			})
 		})
 	}
 }
@@ -168,7 +175,7 @@ func TestReplayKeepsItsRateAndResumesAfterShutdown(t *testing.T) {
 func TestReplayRespectsPauseWorkersAndCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := rig.NewLetterStore(t, 20)
-		s := rig.NewService(host.WithJournal(store.J))
+		s := rig.NewService(t, host.WithJournal(store.J))
 		sub := rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders")
 		host.Handle(sub, func(context.Context, *rig.RawMessage) error { time.Sleep(3 * time.Second); return nil }, host.Workers(2))
 		sub.Pause()
@@ -186,9 +193,9 @@ func TestReplayRespectsPauseWorkersAndCancellation(t *testing.T) {
 func TestCollectedDeadLettersReplayWhereTheyFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, store := rig.NewQueues(), rig.NewLetterStore(t, 0)
-		s := rig.NewService(host.WithJournal(store.J))
+		s := rig.NewService(t, host.WithJournal(store.J))
 		in := rig.Attach(s.Host, "in", q)
-		host.Handle(in.Subscription("orders"), func(context.Context, *rig.RawMessage) error { return errors.New("no stock") }, host.DeadLetterTo(in.To("dead")))
+		host.Handle(in.Subscription("orders"), failWithNoStock, host.MaxAttempts(1), host.DeadLetterTo(in.To("dead")))
 		host.CollectDeadLetters(in.Subscription("dead"), nil)
 		q.Put("dead", "from elsewhere")
 		q.Put("orders", "one")
@@ -213,7 +220,7 @@ func TestRetentionLogsWhatItDeletes(t *testing.T) {
 }
 
 func TestStoreDeadLettersNeedsAJournal(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewServiceWithoutJournal()
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.StoreDeadLetters())
 	if err := rig.StartError(t, s); !strings.Contains(err.Error(), "needs a journal") {
 		t.Error(err)

@@ -45,12 +45,12 @@ func TestStoredRetriesAreNotBoundByTheWaitingLimits(t *testing.T) {
 			q.Put("orders", strconv.Itoa(i))
 		}
 		opts := []host.Option{host.WithJournal(j), host.WithWaitingLimits(10, 1<<20)}
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Minute), opts...)
+		s := serveWithCopies(t, q, rig.RetryOnceAfter(time.Minute), opts...)
 		if h := s.Health(); h.Waiting != n || h.Reason != "" || len(q.Left("orders")) != 0 {
 			t.Errorf("%d unacked, health %+v", len(q.Left("orders")), h)
 		}
 		rig.StopAtOnce(t, s)
-		rig.ServeOrders(t, q, rig.Acks, opts...)
+		serveWithCopies(t, q, rig.Acks, opts...)
 		time.Sleep(58 * time.Second)
 		if len(q.Took("orders")) != n {
 			t.Error("copies were published before they were due")
@@ -62,18 +62,23 @@ func TestStoredRetriesAreNotBoundByTheWaitingLimits(t *testing.T) {
 	})
 }
 
-func TestFullWaitingLimitsAreReported(t *testing.T) {
+func TestFullWaitingLimitsAreReportedWithoutAJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "1", "2", "3", "4")
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Hour), host.WithWaitingLimits(2, 1<<20))
+		q.Source = core.Capabilities{Address: "own"} // a source with acks would keep the messages unacked instead
+		s := rig.NewServiceWithoutJournal(host.WithWaitingLimits(2, 1<<20))
+		in := rig.Attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), rig.RetryOnceAfter(time.Minute), host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
+		s.Launch(t)
+		synctest.Wait()
 		if got := s.Health().Reason; !strings.Contains(got, "orders: too many retries") {
 			t.Errorf("reason = %q", got)
 		}
 		if got := s.Log.Lines("level=WARN", "code=L-FULL", "journal"); len(got) != 1 {
 			t.Errorf("got %q, want one warning", got)
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(3 * time.Minute)
 		if s.Health().Reason != "" {
 			t.Errorf("reason = %q with room again", s.Health().Reason)
 		}
@@ -85,7 +90,7 @@ func TestFailingJournalMakesTheHostUnready(t *testing.T) {
 		q, j := rig.NewQueues(), rig.NewBreakableJournal(t)
 		j.Broken.Store(true)
 		q.Put("orders", "one")
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
+		s := serveWithCopies(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
 		if h := s.Health(); h.Ready || !strings.Contains(h.Reason, rig.ErrBroken.Error()) || len(q.Verdicts("orders")) > 0 {
 			t.Errorf("verdicts %v, health %+v", q.Verdicts("orders"), h)
 		}
@@ -105,7 +110,7 @@ func TestForeignJournalHeaderDeletesNoRow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, d := loopbackQueues(), rig.NewJournal()
 		q.Put("orders", "one")
-		s, finish := rig.NewService(host.WithJournal(d.Open())), make(chan struct{})
+		s, finish := rig.NewService(t, host.WithJournal(d.Open())), make(chan struct{})
 		defer close(finish)
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("other"), rig.Acks)
@@ -113,10 +118,10 @@ func TestForeignJournalHeaderDeletesNoRow(t *testing.T) {
 			if m.Attempt() > 1 {
 				<-finish
 			} else if string(m.Value) == "one" {
-				return host.Retry(nil)
+				return host.RetryAfter(0, nil)
 			}
 			return nil
-		}, host.MaxAttempts(3), host.Workers(2))
+		}, viaCopies, host.Workers(2))
 		s.Launch(t)
 		synctest.Wait()
 		// Forge the header twice: with the row's ID on the right queue, and with the real token on the wrong queue.
@@ -141,8 +146,8 @@ func TestRestoredRetryKeepsItsDedupIDAndPublishLimit(t *testing.T) {
 			return rig.RefuseFor("orders")(m)
 		}
 		q.Put("orders", "one")
-		rig.StopAtOnce(t, rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Second), host.WithJournal(j)))
-		s := rig.ServeOrders(t, q, rig.Acks, host.WithJournal(j), host.WithPublishLimit(3*time.Second))
+		rig.StopAtOnce(t, serveWithCopies(t, q, rig.RetryOnceAfter(time.Second), host.WithJournal(j)))
+		s := serveWithCopies(t, q, rig.Acks, host.WithJournal(j), host.WithPublishLimit(3*time.Second))
 		time.Sleep(5 * time.Second)
 		if s.Health().Parked != 1 {
 			t.Errorf("not parked at the publish limit: %+v", s.Health())
@@ -160,7 +165,7 @@ func TestFailedPublishesAreKeptAndTriedAgain(t *testing.T) {
 		receipt pluginapi.Receipt
 	}{
 		"delayed retry":                {host.RetryAfter(time.Second, nil), refused},
-		"immediate retry":              {host.Retry(nil), refused},
+		"immediate retry":              {host.RetryAfter(0, nil), refused},
 		"dead letter":                  {host.DeadLetter(nil), refused},
 		"dead letter without a reader": {host.DeadLetter(nil), pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true}},
 		"retry without a reader":       {host.RetryAfter(time.Second, nil), pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed, Unrouted: true}},
@@ -175,14 +180,14 @@ func TestFailedPublishesAreKeptAndTriedAgain(t *testing.T) {
 					return nil
 				}
 				q.Put("orders", "one")
-				s := rig.NewService(host.WithJournal(j))
+				s := rig.NewService(t, host.WithJournal(j))
 				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
 					if m.Attempt() == 1 {
 						return c.result
 					}
 					return nil
-				}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+				}, viaCopies, host.DeadLetterTo(in.To("dead")))
 				s.Launch(t)
 				time.Sleep(10 * time.Second)
 				if s.Health().Parked != 1 || len(q.Left("orders")) != 0 {
@@ -203,8 +208,8 @@ func TestRedeliveryAfterALostAckStartsNoSecondChain(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q, j, handler := rig.NewQueues(), rig.OpenSQLite(t), rig.RetryOnceAfter(10*time.Second)
 				q.Put("orders", "one")
-				rig.StopAtOnce(t, rig.ServeOrders(t, q, handler, host.WithJournal(j)))
-				rig.ServeOrders(t, q, handler, host.WithJournal(j))
+				rig.StopAtOnce(t, serveWithCopies(t, q, handler, host.WithJournal(j)))
+				serveWithCopies(t, q, handler, host.WithJournal(j))
 				time.Sleep(after)
 				q.Put("orders", "one") // simulates a redelivery, because this transport identifies messages by payload
 				time.Sleep(30 * time.Second)
@@ -228,7 +233,7 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 		}
 		q.Put("orders", "one")
 		var copies atomic.Int32
-		s := rig.ServeOrders(t, q, func(_ context.Context, m *rig.RawMessage) error {
+		s := serveWithCopies(t, q, func(_ context.Context, m *rig.RawMessage) error {
 			if m.Attempt() == 1 {
 				return host.RetryAfter(time.Second, nil)
 			}
@@ -258,7 +263,7 @@ func TestFiniteRunWaitsForStoredRetriesButNotForOrphans(t *testing.T) {
 		}
 		q.Put("orders", "one")
 		q.Replay("orders")
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(5*time.Second), host.WithJournal(j))
+		s := serveWithCopies(t, q, rig.RetryOnceAfter(5*time.Second), host.WithJournal(j))
 		if got := s.Log.Lines("level=WARN", "code=L-JOURNAL", "endpoint=removed", "count=1"); len(got) != 1 || s.Health().Orphaned != 1 {
 			t.Errorf("log %q, health %+v", got, s.Health())
 		}
@@ -287,7 +292,7 @@ func TestRedeliveriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, j := rig.NewQueues(), &failingJournal{Journal: rig.OpenSQLite(t), until: time.Now().Add(30 * time.Second)}
 		q.Put("orders", "one")
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
+		s := serveWithCopies(t, q, rig.RetryOnceAfter(time.Hour), host.WithJournal(j))
 		for range 2 {
 			s.Crash("in")
 			time.Sleep(10 * time.Second)
@@ -322,7 +327,7 @@ func TestPluginRestartDoesNotResendLoopbackCopiesThatTheHostHolds(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		q, j := loopbackQueues(), rig.OpenSQLite(t)
 		q.Put("orders", "one", "two")
-		s := rig.ServeOrders(t, q, func(_ context.Context, m *rig.RawMessage) error {
+		s := serveWithCopies(t, q, func(_ context.Context, m *rig.RawMessage) error {
 			if m.Attempt() == 1 {
 				return host.RetryAfter(time.Second, nil)
 			}
@@ -357,10 +362,10 @@ func TestInconclusiveForwardIsRetriedWithAJournal(t *testing.T) {
 			return &pluginapi.Receipt{Status: pluginapi.ReceiptUnknown}
 		}
 		q.Put("orders", "one")
-		s := rig.NewService(host.WithJournal(rig.OpenSQLite(t)))
-		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Forward(rig.Attach(s.Host, "out", far).To("done")), host.MaxAttempts(3))
+		s := rig.NewService(t)
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Forward(rig.Attach(s.Host, "out", far).To("done")))
 		s.Launch(t)
-		time.Sleep(time.Second)
+		time.Sleep(2 * time.Second)
 		if len(far.Took("done")) != 1 {
 			t.Errorf("forwarded %v, want the message once", far.Took("done"))
 		}
@@ -373,7 +378,7 @@ func TestShutdownWithAFailingJournalAcksNothing(t *testing.T) {
 		q.Source = core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnResume, Address: "own"}
 		q.Published = rig.RefuseFor("orders")
 		q.Put("orders", "one")
-		s := rig.ServeOrders(t, q, rig.RetryOnceAfter(0), host.WithJournal(j), host.WithPublishLimit(time.Second))
+		s := serveWithCopies(t, q, rig.RetryOnceAfter(0), host.WithJournal(j), host.WithPublishLimit(time.Second))
 		time.Sleep(5 * time.Second)
 		s.Stop()
 		if err := s.Result(t); err != nil || slices.Contains(q.Verdicts("orders"), "ack one") {

@@ -35,7 +35,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q, j := mqttQueues(), rig.OpenSQLite(t)
+				q, j := mqttQueues(), rig.NewJournal().Open() // polling SQLite through the long wait would be slow
 				var copies atomic.Int64
 				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
 					if copies.Add(1) == 1 {
@@ -43,7 +43,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 					}
 					return nil
 				}
-				s := rig.NewService(host.WithJournal(j))
+				s := rig.NewService(t, host.WithJournal(j))
 				in := rig.Attach(s.Host, "in", q)
 				handler := func(ctx context.Context, m *rig.RawMessage) error {
 					if string(m.Value) == "slow" {
@@ -53,7 +53,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 					return rig.RetryOnceAfter(time.Second)(ctx, m)
 				}
 				orders := in.Subscription("orders")
-				host.Handle(orders, handler)
+				host.Handle(orders, handler, viaCopies)
 				host.Handle(in.Subscription("other"), handler)
 				s.Launch(t)
 				q.Put("orders", "one")
@@ -81,7 +81,7 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 		for i := range 500 {
 			q.Put("orders", strconv.Itoa(i))
 		}
-		rig.ServeOrders(t, q, func(ctx context.Context, m *rig.RawMessage) error {
+		serveWithCopies(t, q, func(ctx context.Context, m *rig.RawMessage) error {
 			if string(m.Value) == "new" {
 				handled.Store(true)
 				return nil
@@ -90,7 +90,7 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 				time.Sleep(20 * time.Millisecond)
 			}
 			return rig.RetryOnceAfter(time.Minute)(ctx, m)
-		}, host.WithJournal(rig.OpenSQLite(t)))
+		})
 		time.Sleep(time.Minute + time.Second)
 		q.Put("orders", "new")
 		time.Sleep(500 * time.Millisecond) // enough time for a window of 24 retries, at 20ms each
@@ -98,6 +98,9 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 			t.Error("the new message still waits behind the retries")
 		}
 		time.Sleep(10 * time.Second)
+		if copies := len(q.Took("orders")) - 501; copies != 500 {
+			t.Errorf("got %d copies, want 500", copies)
+		}
 	})
 }
 
@@ -105,17 +108,17 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 func TestCopyThatIsLeftToTheBrokerIsNotPublishedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, j := mqttQueues(), rig.OpenSQLite(t)
-		s := rig.NewService(host.WithJournal(j))
+		s := rig.NewService(t, host.WithJournal(j))
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
 			if m.Attempt() > 1 {
 				return host.Leave()
 			}
 			return rig.RetryOnceAfter(time.Second)(ctx, m)
-		})
+		}, viaCopies)
 		s.Launch(t)
 		q.Put("orders", "one")
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		if took, rows := len(q.Took("orders")), storedRows(t, j); took != 2 || rows != 0 {
 			t.Errorf("got %d messages and %d rows, want the original, one copy and no row", took, rows)
 		}

@@ -14,10 +14,11 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// journalRun starts a service with a journal. Its handler retries each message once, after delay.
+// journalRun starts a service with a journal. Its handler retries each message once,
+// with a copy after delay.
 func journalRun(t *testing.T, q *rig.Queues, d *rig.JournalDisk, delay time.Duration) *rig.Service {
 	t.Helper()
-	s := rig.NewService(host.WithJournal(d.Open()))
+	s := rig.NewService(t, host.WithJournal(d.Open()))
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		if m.Header("x-longshore-journal") != "" {
 			t.Error("the handler sees the journal's header")
@@ -26,7 +27,7 @@ func journalRun(t *testing.T, q *rig.Queues, d *rig.JournalDisk, delay time.Dura
 			return host.RetryAfter(delay, nil)
 		}
 		return nil
-	})
+	}, viaCopies)
 	s.Launch(t)
 	synctest.Wait()
 	return s
@@ -95,18 +96,18 @@ func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the copy exists only in this process until it is handled
 		q, d := loopbackQueues(), rig.NewJournal()
 		q.Put("orders", "one")
-		s := rig.NewService(host.WithJournal(d.Open()))
+		s := rig.NewService(t, host.WithJournal(d.Open()))
 		release := make(chan struct{})
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if m.Header("x-longshore-journal") != "" {
 				t.Error("the handler sees the journal's header")
 			}
 			if m.Attempt() == 1 {
-				return host.Retry(nil)
+				return host.RetryAfter(0, nil)
 			}
 			<-release
 			return nil
-		}, host.MaxAttempts(3))
+		}, viaCopies)
 		s.Launch(t)
 		synctest.Wait()
 		took := q.Took("orders")
@@ -130,7 +131,7 @@ func TestJournalParksWhatCannotBePublished(t *testing.T) {
 		q, d := rig.NewQueues(), rig.NewJournal()
 		q.Published = rig.RefuseFor("dead")
 		q.Put("orders", "one")
-		s := rig.NewService(host.WithJournal(d.Open()), host.WithPublishLimit(10*time.Second))
+		s := rig.NewService(t, host.WithJournal(d.Open()), host.WithPublishLimit(10*time.Second))
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(in.To("dead")))
 		s.Launch(t)

@@ -18,6 +18,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
+// nackingQueues returns a transport whose default route is a nack.
+func nackingQueues() *rig.Queues {
+	q := rig.Counting()
+	q.Source.Requeue = core.RequeueDelayed
+	return q
+}
+
 // recordNacks returns a function that waits a minute, and then lists the error text of each requeue.
 func recordNacks(q *rig.Queues) func() []string {
 	var texts []string
@@ -42,15 +49,15 @@ func TestNackHasTheHandlersError(t *testing.T) {
 		"an error":                 {errors.New("no\nstock"), "no\nstock"},
 		"invalid UTF-8 and NUL":    {errors.New("a\xff\x00b"), "a\uFFFD\x00b"},
 		"larger than a frame":      {errors.New(strings.Repeat("失", 1<<16)), strings.Repeat("失", core.MaxReasonBytes/3)},
-		"a retry without an error": {host.Retry(nil), "the handler's result was retry"},
+		"a retry without an error": {host.Retry(nil), "the handler's result was retry-after"}, // the backoff adds a delay
 		"a snooze over its limit":  {host.Snooze(time.Second, nil), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := rig.Counting()
+				q := nackingQueues()
 				nacks := recordNacks(q)
 				q.Put("orders", "a")
-				s := rig.NewService()
+				s := rig.NewService(t)
 				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 					if m.Attempt() > 1 {
 						return nil
@@ -69,10 +76,10 @@ func TestNackHasTheHandlersError(t *testing.T) {
 
 func TestNacksOfOneBatchKeepTheirOwnErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := rig.Counting()
+		q := nackingQueues()
 		nacks := recordNacks(q)
 		q.Put("orders", "a", "b", "c")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		fail := func(_ context.Context, ms []*host.Message[[]byte]) []error {
 			errs := make([]error, len(ms))
 			for i, m := range ms {

@@ -26,7 +26,7 @@ func TestSourceThatFansOutRetriesLocallyUnlessItCountsRequeues(t *testing.T) {
 			rig.WithAndWithoutJournal(t, tt.source, func(_ *testing.T, r *rig.Local) {
 				r.Start(rig.FailsAsNamed, host.MaxAttempts(3), rig.Every(time.Minute))
 				r.Send("a!2")
-				r.Expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s] []", r.After(10*time.Minute), r.Broker.Published("orders"))
+				r.Expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s] []", r.After(3*time.Minute), r.Broker.Published("orders"))
 				r.Expect(tt.verdicts, len(r.Broker.Verdicts("orders")))
 			})
 		})
@@ -34,12 +34,12 @@ func TestSourceThatFansOutRetriesLocallyUnlessItCountsRequeues(t *testing.T) {
 }
 
 func TestUnlimitedRetriesDoNotUseUpTheBrokersDeliveryLimit(t *testing.T) {
-	source := hosttest.RabbitMQ()
+	source := hosttest.CountingTopic() // with an attempt limit, this source gets nacks
 	source.MaxDeliveries = 2
 	rig.WithAndWithoutJournal(t, source, func(_ *testing.T, r *rig.Local) {
-		r.Start(rig.FailsAsNamed, rig.Every(time.Minute))
+		r.Start(rig.FailsAsNamed, host.NoDefaults(), host.MaxElapsed(time.Hour), host.DeadLetterTo(rig.Dest("in", "dead")), rig.Every(time.Minute))
 		r.Send("a!2")
-		r.Expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s]", r.After(10*time.Minute))
+		r.Expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s]", r.After(3*time.Minute))
 		r.Expect("1", len(r.Broker.Verdicts("orders")))
 	})
 }
@@ -62,7 +62,7 @@ func TestOvercountedMessageStillReachesAHandlerWithoutAJournal(t *testing.T) {
 				source := hosttest.CountingQueue()
 				source.Overcounts, source.MaxDeliveries = tt.overcounts, tt.maxDeliveries
 				b := hosttest.NewBroker()
-				h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+				h := host.New(hosttest.Logger(t))
 				in := h.Endpoint("in", b.Plugin(source), nil)
 				release, handled := make(chan struct{}), false
 				host.Handle(in.Subscription("orders", host.Window(1000, 0)), func(_ context.Context, m *rig.RawMessage) error {
@@ -96,7 +96,6 @@ func TestMessageNearTheDeliveryLimitIsStoredOnArrivalWhileHandlersHang(t *testin
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, release := rig.NewLocal(t, hosttest.RabbitMQ(), true), make(chan struct{})
-				r.Lossless = true
 				r.Start(func(context.Context, *rig.RawMessage) error {
 					<-release
 					return nil

@@ -100,6 +100,9 @@ func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 		"workers": func(r *rig.Local, h host.Handler[[]byte]) {
 			host.Handle(r.Declare(), h, host.Workers(4), host.MaxAttempts(1))
 		},
+		"lossy": func(r *rig.Local, h host.Handler[[]byte]) { // the journal stores the message even so
+			host.Handle(r.Declare(), h, host.Workers(4), host.MaxAttempts(1), host.Lossy())
+		},
 		"batches": func(r *rig.Local, h host.Handler[[]byte]) {
 			host.HandleBatch(r.Declare(), 4, time.Second, func(ctx context.Context, ms []*rig.RawMessage) (results []error) {
 				for _, m := range ms {
@@ -118,7 +121,6 @@ func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 				j := withMarks(r)
 				r.Send("a", "boom", "c", "d", "e")
 				crashes := j.restartUntilStable(r, func() { declare(r, j.crashOn(r)) })
-				// No dead-letter destination is configured, so the message goes to the journal's store.
 				r.Expect("4 5 [boom] 1", crashes, r.Acked(), r.DeadLetters(), len(r.Log.Lines("ERROR", "L-CRASH")))
 				rig.StopAtOnce(t, r.Service)
 				r.Expect("map[]", j.marks)
@@ -211,7 +213,7 @@ func TestSuspectsLastAttemptWaitsForRunningHandlers(t *testing.T) {
 			for _, payload := range []string{"slow", "accused", "later"} {
 				r.Send(payload)
 			}
-			r.Expect(want, r.After(slow+10*time.Minute))
+			r.Expect(want, r.After(slow+time.Minute))
 		})
 	}
 }
@@ -257,34 +259,36 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 				return host.Snooze(time.Second, nil)
 			}
 			return nil
-		}, host.MaxAttempts(1), host.StoreDeadLetters())
+		}, host.MaxAttempts(1))
 		r.Send("slow", "prefetched")
 		r.Broker.TakeBack("orders")
-		r.Expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.After(5*time.Minute))
+		r.Expect("[slow#1@0s prefetched#1@1m0s prefetched#1@1m1s]", r.After(2*time.Minute))
 		r.Expect("[slow]", r.DeadLetters())
 	})
 }
 
 func TestSuccessWhoseAckIsLostUsesNoAttempt(t *testing.T) {
 	for name, tt := range map[string]struct {
+		rule          host.Rule
 		maxDeliveries uint32
 		lostAcks      int
 		want          string // the number of handler calls, then the dead letters
 	}{
-		"a few lost acks":                {0, 5, "6 []"},
-		"no ack ever arrives":            {0, 30, "21 [a]"},
-		"the source's last delivery":     {4, 3, "3 [a]"},
-		"just before that last delivery": {4, 2, "3 []"},
+		"a few lost acks":                                {lostAcks: 5, want: "6 []"},
+		"no ack ever arrives":                            {lostAcks: 30, want: "21 [a]"},
+		"the source's last delivery":                     {maxDeliveries: 4, lostAcks: 3, want: "3 [a]"},
+		"just before that last delivery":                 {maxDeliveries: 4, lostAcks: 2, want: "3 []"},
+		"local retries, which ignore the source's count": {rule: host.LocalRetries(), lostAcks: 30, want: "31 []"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				source := hosttest.CountingQueue()
+				source := hosttest.CountingTopic() // its default route is a nack
 				source.MaxDeliveries = tt.maxDeliveries
 				r := rig.NewLocal(t, source, true)
 				r.Start(func(context.Context, *rig.RawMessage) error {
 					time.Sleep(time.Second)
 					return nil
-				}, host.MaxAttempts(1), host.StoreDeadLetters())
+				}, host.MaxAttempts(1), tt.rule)
 				r.Send("a")
 				var runs int
 				for range tt.lostAcks {
@@ -315,7 +319,7 @@ func TestRedeliveriesUseNoAttemptsOfAStoredLocalRetry(t *testing.T) {
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 					time.Sleep(time.Second)
 					return rig.FailsAsNamed(ctx, m)
-				}, host.LocalRetries(), host.MaxAttempts(2), host.StoreDeadLetters())
+				}, host.LocalRetries(), atOnce, host.MaxAttempts(2))
 				r.Send("a!1")
 				for range 3 {
 					r.Broker.TakeBack("orders")

@@ -75,7 +75,7 @@ func TestKeyKeepsItsOrderAfterAFailedJournalWrite(t *testing.T) {
 		r.Send("a2", "a3") // their writes queue up behind the one that is about to fail
 		r.Expect("[] 0", r.After(time.Second), r.Acked())
 		j.result <- rig.ErrBroken
-		r.Expect("[a1!1#2@1m0s a2#1@1m0s a3#1@1m0s] 3", r.After(5*time.Minute), r.Acked())
+		r.Expect("[a1!1#2@1m0s a2#1@1m0s a3#1@1m0s] 3", r.After(2*time.Minute), r.Acked())
 	})
 }
 
@@ -97,7 +97,7 @@ func TestKeyStaysHeldIfItFailsWhileHeldKeysAreReloaded(t *testing.T) {
 		j.result <- nil
 		r.Expect("[a1!1#1@5s]", r.After(time.Second))
 		r.Send("a2", "b2")
-		r.Expect("[b2#1@6s a1!1#2@1m5s a2#1@1m5s]", r.After(5*time.Minute))
+		r.Expect("[b2#1@6s a1!1#2@1m5s a2#1@1m5s]", r.After(2*time.Minute))
 	})
 }
 
@@ -170,7 +170,7 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 				r.Send("a2") // the host cannot find out whether this key is held
 				r.Expect("[]", r.After(10*time.Second))
 				failing.Store(false)
-				r.Expect("[a1!1#2@1m0s a2#1@1m0s] 2", r.After(5*time.Minute), r.Acked())
+				r.Expect("[a1!1#2@1m0s a2#1@1m0s] 2", r.After(2*time.Minute), r.Acked())
 			})
 		})
 	}
@@ -214,7 +214,7 @@ func TestRetryRunsOnceIfItFinishesBeforeItsUnansweredWriteIsRepeated(t *testing.
 			}
 			return nil
 		})
-		r.Start(rig.FailsAsNamed, host.LocalRetries(), host.MaxAttempts(3), host.StoreDeadLetters())
+		r.Start(rig.RetryOnceAfter(0))
 		r.Send("a1!1")
 		r.Expect("[a1!1#1@0s a1!1#2@0s] 1", r.After(time.Minute), r.Acked())
 	})

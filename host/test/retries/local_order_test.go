@@ -49,7 +49,7 @@ func TestSnoozeKeepsItsKey(t *testing.T) {
 			return nil
 		}, host.ByKey(), host.KeepOrder())
 		r.Send("a1", "a2", "b1")
-		r.Expect("[a1#1@0s b1#1@0s a1#1@1m0s a2#1@1m0s]", r.After(5*time.Minute))
+		r.Expect("[a1#1@0s b1#1@0s a1#1@1m0s a2#1@1m0s]", r.After(2*time.Minute))
 	})
 }
 
@@ -57,7 +57,7 @@ func TestDeadLetterReleasesItsKey(t *testing.T) {
 	rig.WithAndWithoutJournal(t, rig.AcksOnly(), func(_ *testing.T, r *rig.Local) {
 		r.Start(rig.FailsAsNamed, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), rig.Every(time.Minute), host.DeadLetterTo(rig.Dest("in", "dead")))
 		r.Send("a1!9", "a2")
-		r.Expect("[a1!9#1@0s a1!9#2@1m0s a2#1@1m0s]", r.After(5*time.Minute))
+		r.Expect("[a1!9#1@0s a1!9#2@1m0s a2#1@1m0s]", r.After(2*time.Minute))
 	})
 }
 
@@ -82,7 +82,7 @@ func TestKeysStayHeldAcrossARestart(t *testing.T) {
 		rig.StopAtOnce(t, r.Service)
 		r.Start(rig.FailsAsNamed, rules...)
 		r.Send("a3", "b1")
-		r.Expect("[a1!1#1@0s b1#1@0s a1!1#2@1m0s a2#1@1m0s a3#1@1m0s]", r.After(5*time.Minute))
+		r.Expect("[a1!1#1@0s b1#1@0s a1!1#2@1m0s a2#1@1m0s a3#1@1m0s]", r.After(2*time.Minute))
 	})
 }
 
@@ -137,7 +137,7 @@ func TestStoredDeadLetterHoldsItsKeyUntilItIsGone(t *testing.T) {
 
 func TestFailFastLetsNoMessageOfItsKeyPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, rig.AcksOnly(), false)
+		r := rig.NewLocal(t, rig.AcksOnly(), true)
 		r.Send("a1!1", "a2")
 		r.Start(rig.FailsAsNamed, host.ByKey(), host.KeepOrder(), host.OnError(host.When(func(error) bool { return true }), host.FailFast))
 		_, failed := errors.AsType[*host.HandlerError](r.Result(t))
@@ -146,7 +146,7 @@ func TestFailFastLetsNoMessageOfItsKeyPass(t *testing.T) {
 }
 
 func TestKeepOrderIsRefusedWithBatches(t *testing.T) {
-	r := rig.NewLocal(t, rig.AcksOnly(), false)
+	r := rig.NewLocal(t, rig.AcksOnly(), true)
 	host.HandleBatch(r.Declare(), 2, time.Second, func(context.Context, []*rig.RawMessage) []error { return nil }, host.ByKey(), host.KeepOrder())
 	if err := rig.StartError(t, r.Service); !strings.Contains(err.Error(), "KeepOrder: cannot be used with batches") {
 		t.Error(err)
@@ -212,7 +212,7 @@ func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 
 func TestVoidedFailFastDoesNotStopTheSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, calls := rig.NewLocal(t, rig.AcksOnly(), false), 0
+		r, calls := rig.NewLocal(t, rig.AcksOnly(), true), 0
 		r.Start(func(context.Context, *rig.RawMessage) error {
 			calls++
 			if calls > 1 {
@@ -238,7 +238,7 @@ func TestRedeliveredKeyEndsOnItsLastMessage(t *testing.T) {
 	})
 }
 
-func TestDeadLetterThatCannotBePublishedKeepsItsPlace(t *testing.T) {
+func TestDeadLetterThatCannotBePublishedKeepsItsPlaceWithoutAJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.Queue(), false)
 		r.Broker.FailPublishes("dead", hosttest.Refused, 1)

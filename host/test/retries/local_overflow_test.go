@@ -39,7 +39,7 @@ func (a alteredTransport) Describe() pluginapi.Spec {
 
 // newBoundedService returns a service with a journal, and its endpoint on an alteredTransport.
 func newBoundedService(broker *memory.Broker, store *rig.LetterStore, drops bool) (*rig.Service, *host.Endpoint) {
-	s := rig.NewService(host.WithJournal(store.J))
+	s := rig.NewService(store.T, host.WithJournal(store.J))
 	plugin := host.Plugin{Name: transport.Name, InProcess: alteredTransport{Transport: transport.New(transport.Dial(broker.Dial)), drops: drops}}
 	return s, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", rig.AcksOnly()))
 }
@@ -58,7 +58,7 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 	}{
 		"two thirds of the capacity": {true, nil, runTime * 3 / 2, 97, 45},
 		"four workers":               {true, []host.Rule{host.Workers(4)}, runTime * 3 / 8, 90, 45},
-		"one busy key":               {true, []host.Rule{host.Workers(4), host.ByKey()}, runTime * 3 / 2, 85, 40},
+		"one busy key":               {true, []host.Rule{host.Workers(4), host.ByKey(), host.AllowReordering()}, runTime * 3 / 2, 85, 40},
 		"overload":                   {true, nil, runTime * 9 / 10, 83, 2},
 		"other sources take turns":   {false, nil, runTime * 9 / 10, 43, 43},
 	} {
@@ -159,7 +159,7 @@ func TestHungKeyLetsOtherRetriesRunWhereTheSourceDropsItsOverflow(t *testing.T) 
 				retried.Store(true)
 			}
 			return rig.FailsAsNamed(ctx, m)
-		}, host.Workers(2), host.ByKey(), host.LocalRetries(), rig.Every(10*time.Second))
+		}, host.Workers(2), host.ByKey(), host.AllowReordering(), host.LocalRetries(), rig.Every(10*time.Second))
 		s.Launch(t)
 
 		for _, payload := range []string{"a1!1", "a2!1", "a3!1", "a hangs", "b!1"} {

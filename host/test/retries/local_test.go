@@ -32,7 +32,7 @@ func TestLocalRetriesPublishNothingOnAnySource(t *testing.T) {
 				r.Start(rig.FailsAsNamed, host.LocalRetries(), host.MaxAttempts(3), rig.Every(time.Minute), host.DeadLetterTo(rig.Dest("in", "dead")))
 				r.Send("a!2", "b!9", "c")
 				r.Expect("[a!2#1@0s b!9#1@0s c#1@0s] 2 2", r.After(time.Second), r.Health().Waiting, r.Counts().LocalRetries)
-				runs := r.After(5 * time.Minute)
+				runs := r.After(3 * time.Minute)
 				slices.Sort(runs)
 				r.Expect("[a!2#2@1m0s a!2#3@2m0s b!9#2@1m0s b!9#3@2m0s]", runs)
 				dead, c := r.Broker.Published("dead"), r.Counts().Counters
@@ -57,7 +57,7 @@ func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
 		m := hosttest.Text("a!1").With("x", "1").With("x", "\x00")
 		m.Name = "orders/eu"
 		r.Broker.Deliver("orders", m)
-		r.After(time.Second)
+		r.After(2 * time.Second)
 		if len(seen) != 2 || seen[0] != seen[1] || !strings.HasPrefix(seen[0], "orders/eu ") {
 			t.Errorf("attempts saw %q", seen)
 		}
@@ -99,9 +99,9 @@ func TestFailuresShareCommitsOnlyBehindABacklog(t *testing.T) {
 	})
 }
 
-func TestUnlimitedLocalRetriesHaveAMinimumDelay(t *testing.T) {
+func TestUnlimitedLossyLocalRetriesHaveAMinimumDelay(t *testing.T) {
 	rig.WithAndWithoutJournal(t, rig.AcksOnly(), func(_ *testing.T, r *rig.Local) {
-		r.Start(rig.FailsAsNamed, host.LocalRetries())
+		r.Start(rig.FailsAsNamed, host.NoDefaults(), host.Lossy(), host.LocalRetries())
 		r.Send("a!7")
 		r.Expect("[a!7#1@0s a!7#2@0s a!7#3@0s a!7#4@100ms a!7#5@300ms a!7#6@700ms a!7#7@1.5s a!7#8@2.5s]", r.After(time.Minute))
 	})
@@ -111,7 +111,7 @@ func TestLocalRetriesEndAfterMaxElapsed(t *testing.T) {
 	rig.WithAndWithoutJournal(t, hosttest.Stream(), func(_ *testing.T, r *rig.Local) {
 		r.Start(rig.FailsAsNamed, host.LocalRetries(), host.MaxElapsed(90*time.Second), rig.Every(time.Minute))
 		r.Send("a!9")
-		r.Expect("[a!9#1@0s a!9#2@1m0s a!9#3@2m0s] 1", r.After(5*time.Minute), r.Counts().Counters.Dropped)
+		r.Expect("[a!9#1@0s a!9#2@1m0s a!9#3@2m0s] 1", r.After(3*time.Minute), r.Counts().Counters.DeadLettered)
 	})
 }
 
@@ -137,7 +137,7 @@ func TestBatchMembersAreRetriedLocally(t *testing.T) {
 			return results
 		}, host.LocalRetries(), rig.Every(time.Minute))
 		r.Launch(t)
-		r.After(5 * time.Minute)
+		r.After(2 * time.Minute)
 		r.Expect("[3 2] 3", batches, r.Counts().Counters.Acked)
 	})
 }
@@ -168,12 +168,12 @@ func TestStoredRetryStaysUntilItsAttemptIsSettled(t *testing.T) {
 				<-ctx.Done()
 			}
 			return rig.ErrBroken
-		}, host.LocalRetries())
+		}, host.LocalRetries(), atOnce)
 		r.Send("a")
 		r.Expect("[a#1@0s a#2@0s]", r.After(time.Second))
 		r.Abort()
 		_ = r.Result(t)
-		r.Start(rig.Acks) // the stored retry still runs, although LocalRetries is no longer set
+		r.Start(rig.Acks, viaCopies) // the stored retry still runs, although the route has changed
 		r.Expect("[a#2@1s] 0", r.After(time.Second), r.Health().Waiting)
 	})
 }
@@ -184,7 +184,7 @@ func TestStoredRetryThatIsLeftRunsAgainAsTheSameAttempt(t *testing.T) {
 		r.Start(func(context.Context, *rig.RawMessage) error {
 			calls++
 			return []error{rig.ErrBroken, host.Leave(), nil}[calls-1]
-		}, host.LocalRetries())
+		}, host.LocalRetries(), atOnce)
 		r.Send("a")
 		r.Expect("[a#1@0s a#2@0s a#2@5s]", r.After(time.Minute))
 	})
@@ -193,7 +193,7 @@ func TestStoredRetryThatIsLeftRunsAgainAsTheSameAttempt(t *testing.T) {
 func TestStoredRetryStaysUndecodable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
-		r.Start(rig.Acks, host.LocalRetries(), host.MaxAttempts(2), host.OnUndecodable(host.AsRetry), host.StoreDeadLetters())
+		r.Start(rig.Acks, host.LocalRetries(), atOnce, host.MaxAttempts(2), host.OnUndecodable(host.AsRetry), host.StoreDeadLetters())
 		r.Broker.Deliver("orders", hosttest.Message{Undecodable: errors.New("bad frame")})
 		runs := r.After(time.Second)
 		l := r.Store.Letters()[0]
@@ -241,7 +241,7 @@ func TestPausedSubscriptionLeavesDueRetriesInTheJournal(t *testing.T) {
 
 func TestRetriesInPlaceThatFillTheWindowAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, rig.AcksOnly(), false)
+		r := rig.NewLocalWithoutJournal(t, rig.AcksOnly())
 		r.Window = []host.SubscriptionOption{host.Window(2, 0)}
 		r.Start(rig.FailsAsNamed, host.LocalRetries(), rig.Every(time.Minute))
 		r.Send("a!1")
@@ -256,7 +256,7 @@ func TestRetriesInPlaceThatFillTheWindowAreReported(t *testing.T) {
 
 func TestShutdownLeavesRetriesInPlaceToTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, rig.AcksOnly(), false)
+		r := rig.NewLocalWithoutJournal(t, rig.AcksOnly())
 		r.Start(rig.FailsAsNamed, host.ByKey(), host.KeepOrder(), rig.Every(time.Hour))
 		r.Send("a1!1", "a2")
 		rig.StopAtOnce(t, r.Service)
@@ -266,7 +266,7 @@ func TestShutdownLeavesRetriesInPlaceToTheBroker(t *testing.T) {
 
 func TestShutdownWaitsForRetriesInPlaceThatWouldBeLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.Stream(), false)
+		r := rig.NewLocalWithoutJournal(t, hosttest.Stream())
 		r.Start(rig.FailsAsNamed, host.LocalRetries(), host.MaxAttempts(5), rig.Every(time.Second))
 		r.Send("a!2")
 		r.ShutDown(t)
@@ -274,10 +274,10 @@ func TestShutdownWaitsForRetriesInPlaceThatWouldBeLost(t *testing.T) {
 	})
 }
 
-func TestShutdownEndsUnlimitedRetriesInPlaceAndReportsTheLoss(t *testing.T) {
+func TestShutdownEndsUnlimitedLossyRetriesInPlaceAndReportsTheLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.Stream(), false)
-		r.Start(rig.Retries, host.LocalRetries(), rig.Every(time.Second))
+		r.Start(rig.Retries, host.Lossy(), host.LocalRetries(), rig.Every(time.Second))
 		r.Send("a")
 		r.Stop()
 		abandoned, ok := errors.AsType[*host.AbandonedError](r.Result(t))
@@ -327,7 +327,7 @@ func TestJournalWithOnlyTheRequiredMethodsStoresLocalRetries(t *testing.T) {
 func TestRetryRouteFollowsRulesAndCapabilities(t *testing.T) {
 	noAddress := rig.AcksOnly()
 	noAddress.Address = ""
-	limit := host.MaxAttempts(3)
+	lossy, limit := host.Lossy(), host.MaxAttempts(3)
 	for name, c := range map[string]struct {
 		source  core.Capabilities
 		journal bool
@@ -335,22 +335,30 @@ func TestRetryRouteFollowsRulesAndCapabilities(t *testing.T) {
 		rules   []host.Rule
 		want    string // expected in Explain's text or in its error
 	}{
-		"no address, journal":       {noAddress, true, false, []host.Rule{limit}, "local, because"},
-		"no address, no policy":     {noAddress, true, false, nil, "local, because"},
-		"no address, no journal":    {noAddress, false, false, []host.Rule{limit}, "LocalRetries or a journal, or set RetryTo"},
-		"no address, reply handler": {noAddress, true, true, []host.Rule{limit}, "no destination for copies"},
-		"reply handler that asks":   {noAddress, true, true, []host.Rule{limit, host.LocalRetries()}, "local, "},
-		"own address":               {rig.AcksOnly(), true, false, []host.Rule{limit}, "republished copies"},
-		"RetryTo":                   {noAddress, true, false, []host.Rule{limit, host.RetryTo(rig.Dest("in", "again"))}, "republished copies"},
-		"source that requeues":      {hosttest.CountingTopic(), true, false, []host.Rule{limit}, "native nacks"},
-		"both routes":               {noAddress, true, false, []host.Rule{host.LocalRetries(), host.RetryTo(rig.Dest("in", "x"))}, "contradicts RetryTo"},
-		"backoff at ack timeout":    {hosttest.Lease(), false, false, []host.Rule{host.LocalRetries(), rig.Every(30 * time.Second)}, "reaches the ack timeout"},
-		"the same with a journal":   {hosttest.Lease(), true, false, []host.Rule{host.LocalRetries(), rig.Every(30 * time.Second)}, "local, "},
-		"order without a key":       {noAddress, true, false, []host.Rule{host.KeepOrder()}, "needs a key"},
-		"hold without a store":      {noAddress, true, false, []host.Rule{host.ByKey(), host.KeepOrder(host.HoldOnDeadLetter())}, "add StoreDeadLetters"},
+		"no nack":                {rig.AcksOnly(), true, false, nil, "local, because the transport has no nack"},
+		"no count":               {hosttest.DelayQueue(), true, false, nil, "local, because the transport does not count"},
+		"no delay":               {hosttest.CountingQueue(), true, false, nil, "local, because the transport cannot delay"},
+		"limited delay":          {hosttest.RabbitMQ(), true, false, nil, "local, because the transport limits the delay"},
+		"source that requeues":   {hosttest.CountingTopic(), true, false, nil, "native nacks"},
+		"reply handler":          {noAddress, true, true, nil, "local, "},
+		"RetryTo":                {noAddress, true, false, []host.Rule{host.RetryTo(rig.Dest("in", "again"))}, "republished copies"},
+		"both routes":            {noAddress, true, false, []host.Rule{host.LocalRetries(), host.RetryTo(rig.Dest("in", "x"))}, "contradicts RetryTo"},
+		"backoff at ack timeout": {hosttest.Lease(), true, false, []host.Rule{host.LocalRetries(), rig.Every(30 * time.Second)}, "local, "},
+		"order without a key":    {noAddress, true, false, []host.Rule{host.KeepOrder()}, "needs a key"},
+		"hold without a store":   {noAddress, true, false, []host.Rule{host.ByKey(), host.KeepOrder(host.HoldOnDeadLetter()), host.DeadLetterTo(rig.Dest("in", "dead"))}, "add StoreDeadLetters"},
+
+		"no journal, no address":             {noAddress, false, false, nil, "LocalRetries or a journal, or set RetryTo"},
+		"no journal, own address":            {rig.AcksOnly(), false, false, nil, "republished copies"},
+		"no journal, backoff at ack timeout": {hosttest.Lease(), false, false, []host.Rule{host.LocalRetries(), rig.Every(30 * time.Second)}, "reaches the ack timeout"},
+
+		"lossy, no address":             {noAddress, true, false, []host.Rule{lossy, limit}, "local, because"},
+		"lossy, no policy":              {noAddress, true, false, []host.Rule{lossy}, "local, because"},
+		"lossy, own address":            {rig.AcksOnly(), true, false, []host.Rule{lossy, limit}, "republished copies"},
+		"lossy reply handler":           {noAddress, true, true, []host.Rule{lossy, limit}, "no destination for copies"},
+		"lossy reply handler that asks": {noAddress, true, true, []host.Rule{lossy, limit, host.LocalRetries()}, "local, "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := rig.NewLocal(t, c.source, c.journal)
+			r := newLocal(t, c.source, c.journal)
 			if c.replies {
 				host.HandleReply(r.Declare(), func(context.Context, *rig.RawMessage) ([]byte, error) { return nil, nil }, c.rules...)
 			} else {
@@ -381,7 +389,7 @@ func TestSeekPastAWaitingRetryKeepsIt(t *testing.T) {
 	rig.WithAndWithoutJournal(t, hosttest.Log(), func(t *testing.T, r *rig.Local) {
 		r.Start(rig.FailsAsNamed, host.LocalRetries(), rig.Every(time.Minute))
 		r.Send("a!1")
-		r.Expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.Sub.Seek(t.Context(), host.Latest()), r.After(5*time.Minute))
+		r.Expect("<nil> [a!1#1@0s a!1#2@1m0s]", r.Sub.Seek(t.Context(), host.Latest()), r.After(2*time.Minute))
 	})
 }
 

@@ -5,7 +5,6 @@ package retries_test
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,7 +16,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
-	"github.com/longshore-go/longshore/host/journal"
 )
 
 // shortest is a host with one subscription, "orders", that has only the rules of its test.
@@ -55,19 +53,6 @@ func (s *shortest) refusedOptions(t *testing.T) (options []string) {
 	return options
 }
 
-func openLetterStore(t *testing.T) *rig.LetterStore {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "orders.db")
-	store := &rig.LetterStore{T: t}
-	var err error
-	store.J, err = journal.Open(path)
-	store.Check(err)
-	store.Admin, err = journal.OpenAdmin(path)
-	store.Check(err)
-	t.Cleanup(func() { store.Check(errors.Join(store.Close(), store.J.Close())) })
-	return store
-}
-
 // failOrReject rejects the number 2, and fails any other.
 func failOrReject(_ context.Context, m *host.Message[int]) error {
 	if m.Value == 2 {
@@ -99,7 +84,7 @@ func TestJournalAloneKeepsEveryFailedMessage(t *testing.T) {
 	for name, source := range sourceKinds() {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store := openLetterStore(t)
+				store := rig.NewLetterStore(t, 0)
 				s := newShortest(t, source, host.WithJournal(store.J))
 				host.Handle(s.orders, failOrReject)
 				service := hosttest.Start(t, s.host)
@@ -146,7 +131,7 @@ func TestOnlyLossyTurnsOffTheDefaultsOfAJournal(t *testing.T) {
 		"NoDefaults skips Lossy": {host: lossy, own: []host.Rule{host.NoDefaults()}, want: defaults},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShortest(t, hosttest.Queue(), host.WithJournal(openLetterStore(t).J), host.WithDefaults(tt.host...))
+			s := newShortest(t, hosttest.Queue(), host.WithJournal(rig.OpenSQLite(t)), host.WithDefaults(tt.host...))
 			s.shop.Defaults(tt.endpoint...)
 			host.Handle(s.orders, failOrReject, tt.own...)
 			tables, err := s.host.Explain(t.Context())
@@ -171,7 +156,7 @@ func TestJournalBringsAShutdownTimeoutUnlessTheHostIsLossy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newShortest(t, hosttest.Queue(), append(tt.options, host.WithJournal(openLetterStore(t).J))...)
+				s := newShortest(t, hosttest.Queue(), append(tt.options, host.WithJournal(rig.OpenSQLite(t)))...)
 				started, ran := make(chan struct{}), make(chan time.Duration, 1)
 				host.Handle(s.orders, func(ctx context.Context, _ *host.Message[int]) error {
 					began := time.Now()
@@ -247,7 +232,7 @@ func TestStartupRefusesAKeyWithoutAChoiceOfOrder(t *testing.T) {
 		}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShortest(t, hosttest.Queue(), host.WithJournal(openLetterStore(t).J), host.WithDefaults(host.Workers(2)))
+			s := newShortest(t, hosttest.Queue(), host.WithJournal(rig.OpenSQLite(t)), host.WithDefaults(host.Workers(2)))
 			tt.register(s.orders)
 			if got := s.refusedOptions(t); !slices.Equal(got, tt.want) {
 				t.Errorf("startup refuses %v, want %v", got, tt.want)
@@ -282,7 +267,7 @@ func TestRequestedDelaysWithoutAJournalDoNotBlockASourceThatDropsItsOverflow(t *
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 2000 // more than a window holds
 		var delayed, handled atomic.Int64
-		q, s := mqttQueues(), rig.NewLosslessService()
+		q, s := mqttQueues(), rig.NewServiceWithoutJournal()
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
 			if m.Attempt() == 1 {

@@ -47,7 +47,7 @@ func (g *movingGroup) start(source core.Capabilities, register func(*host.Subscr
 
 func (g *movingGroup) newReplica(link memjournal.Link, source core.Capabilities) (*rig.Service, *host.Endpoint) {
 	set := settings.Settings{}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
-	s := rig.NewService(host.WithJournal(g.db.Open("replica", link)))
+	s := rig.NewService(g.t, host.WithJournal(g.db.Open("replica", link)))
 	return s, rig.AttachMemory(s.Host, "in", g.Broker, set)
 }
 
@@ -164,7 +164,7 @@ func TestMoveStoresMessagesThatWaitedForCrashDetection(t *testing.T) {
 // crashAnotherReplica makes the next messages suspects of a crash.
 func (g *movingGroup) crashAnotherReplica() {
 	j := g.db.Open("crashed", nil)
-	s := rig.NewService(host.WithJournal(j))
+	s := rig.NewService(g.t, host.WithJournal(j))
 	host.Handle(rig.AttachMemory(s.Host, "other", memtest.Broker(g.t), settings.Settings{}).Subscription("orders"), rig.Acks)
 	time.AfterFunc(time.Second, func() {
 		j.Kill()
@@ -267,7 +267,7 @@ func TestReplicaWhoseStartupOutlastsAMoveRunsOnlyWithTheNewSettings(t *testing.T
 			synctest.Test(t, func(t *testing.T) {
 				g := newMovingGroup(t)
 				launch := func(name string, connectTime time.Duration) (*rig.Service, *memory.Broker) {
-					s, b := rig.NewService(host.WithJournal(g.db.Open("replica", nil))), memtest.Broker(t)
+					s, b := rig.NewService(t, host.WithJournal(g.db.Open("replica", nil))), memtest.Broker(t)
 					slow := transport.New(transport.Dial(func(ctx context.Context, address string) (net.Conn, error) {
 						time.Sleep(connectTime)
 						return b.Dial(ctx, address)
@@ -392,10 +392,16 @@ func TestMoveListsTheDestinationsThatTheUserWrote(t *testing.T) {
 func TestMoveRefusesASourceWhoseMessagesItCouldLose(t *testing.T) {
 	redriven := hosttest.RabbitMQ()
 	redriven.Reject = core.RejectDeadLetters
-	for want, source := range map[string]core.Capabilities{"has no acks": {}, "StoreDeadLetters": redriven} {
+	for want, tt := range map[string]struct {
+		source core.Capabilities
+		rule   host.Rule
+	}{
+		"has no acks":      {},
+		"StoreDeadLetters": {redriven, host.Lossy()}, // only a lossy subscription leaves its dead letters to the broker
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newMovingGroup(t)
-			g.start(source, g.returning(nil))
+			g.start(tt.source, g.returning(nil, tt.rule))
 			_, err := sources.Update(t.Context(), g.db, func(s *sources.State) error { return s.Begin("in", 0) })
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
@@ -408,7 +414,7 @@ func TestSQLiteJournalReportsAnUnreadSourceUntilItIsDismissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := rig.OpenSQLite(t)
 		rig.ServeOrders(t, rig.NewQueues(), rig.Acks, host.WithJournal(j)).ShutDown(t)
-		s := rig.NewService(host.WithJournal(j))
+		s := rig.NewService(t, host.WithJournal(j))
 		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders-v2"), rig.Acks)
 		s.Serve(t)
 		if !hasProblem(s, "source_unread") || !s.Health().Ready {

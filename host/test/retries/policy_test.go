@@ -23,55 +23,61 @@ var errNoCustomer = errors.New("no such customer")
 
 // An error matched by NeverRetry is dead-lettered on its first attempt. Other errors use all their attempts.
 func TestNeverRetry(t *testing.T) {
-	q := rig.NewQueues()
-	q.Put("orders", "gone", "broken")
-	s := rig.NewService()
-	in := rig.Attach(s.Host, "in", q)
-	runs := map[string]int{}
-	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-		runs[string(m.Payload())]++
-		if string(m.Payload()) == "gone" {
-			return fmt.Errorf("ship: %w", errNoCustomer)
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("orders", "gone", "broken")
+		s := rig.NewService(t)
+		in := rig.Attach(s.Host, "in", q)
+		runs := map[string]int{}
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			runs[string(m.Payload())]++
+			if string(m.Payload()) == "gone" {
+				return fmt.Errorf("ship: %w", errNoCustomer)
+			}
+			return errors.New("try again")
+		}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.OnError(host.Is(errNoCustomer), host.NeverRetry))
+		s.Serve(t)
+		waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
+		s.ShutDown(t)
+		if diff := cmp.Diff(map[string]int{"gone": 1, "broken": 3}, runs); diff != "" {
+			t.Errorf("runs (-want +got):\n%s", diff)
 		}
-		return errors.New("try again")
-	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.OnError(host.Is(errNoCustomer), host.NeverRetry))
-	s.Serve(t)
-	waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
-	s.ShutDown(t)
-	if diff := cmp.Diff(map[string]int{"gone": 1, "broken": 3}, runs); diff != "" {
-		t.Errorf("runs (-want +got):\n%s", diff)
-	}
-	for _, m := range q.Took("dead") {
-		attempts, reason := map[string]string{"gone": "1", "broken": "3"}[string(m.Payload)], m.Headers.Value("x-longshore-reason")
-		if m.Headers.Value("x-longshore-attempts") != attempts || string(m.Payload) == "gone" && reason != "ship: no such customer" {
-			t.Errorf("dead letter %v", m)
+		for _, m := range q.Took("dead") {
+			attempts, reason := map[string]string{"gone": "1", "broken": "3"}[string(m.Payload)], m.Headers.Value("x-longshore-reason")
+			if m.Headers.Value("x-longshore-attempts") != attempts || string(m.Payload) == "gone" && reason != "ship: no such customer" {
+				t.Errorf("dead letter %v", m)
+			}
 		}
-	}
-	if len(s.Log.Lines("L-CAP-DL", "never retried")) != 1 || len(s.Log.Lines("L-CAP-DL", "attempts used up")) != 1 {
-		t.Error("the log does not distinguish the two reasons")
-	}
+		if len(s.Log.Lines("L-CAP-DL", "never retried")) != 1 || len(s.Log.Lines("L-CAP-DL", "attempts used up")) != 1 {
+			t.Error("the log does not distinguish the two reasons")
+		}
+	})
 }
 
 // The first failure after MaxElapsed is final, even with attempts left. A backoff in progress is not shortened.
+// Each copy carries the time of the first failure.
 func TestMaxElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", q)
 		var at []time.Duration
 		start := time.Now()
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 			at = append(at, time.Since(start).Round(time.Second))
 			return errors.New("always")
-		}, host.MaxAttempts(100), host.MaxElapsed(time.Minute), host.DeadLetterTo(in.To("dead")),
+		}, viaCopies, host.MaxAttempts(100), host.MaxElapsed(time.Minute), host.DeadLetterTo(in.To("dead")),
 			host.Backoff(host.Linear(10*time.Second, time.Hour).Jitter(0)))
 		s.Launch(t)
-		time.Sleep(time.Hour)
+		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		want := []time.Duration{0, 10 * time.Second, 30 * time.Second, 60 * time.Second}
 		if diff := cmp.Diff(want, at); diff != "" {
 			t.Errorf("attempts (-want +got):\n%s", diff)
+		}
+		if copies := len(q.Took("orders")) - 1; copies != 3 {
+			t.Errorf("got %d copies, want 3", copies)
 		}
 		dead := q.Took("dead")
 		if len(dead) != 1 {
@@ -89,25 +95,27 @@ func TestMaxElapsed(t *testing.T) {
 
 // The host's default rules apply unless a subscription overrides them.
 func TestDefaultsOfAService(t *testing.T) {
-	q := rig.NewQueues()
-	q.Put("a", "x")
-	q.Put("b", "x")
-	s := rig.NewLosslessService(host.WithDefaults(host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.OnError(host.Is(errNoCustomer), host.AsDrop)))
-	in := rig.Attach(s.Host, "in", q)
-	fails := func(context.Context, *host.Message[[]byte]) error { return errors.New("always") }
-	host.Handle(in.Subscription("a"), fails)
-	host.Handle(in.Subscription("b"), fails, host.MaxAttempts(3))
-	s.Serve(t)
-	waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
-	s.ShutDown(t)
-	var attempts []string
-	for _, m := range q.Took("dead") {
-		attempts = append(attempts, m.Headers.Value("x-longshore-subscription")+m.Headers.Value("x-longshore-attempts"))
-	}
-	slices.Sort(attempts)
-	if diff := cmp.Diff([]string{"a2", "b3"}, attempts); diff != "" {
-		t.Errorf("dead letters (-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("a", "x")
+		q.Put("b", "x")
+		s := rig.NewService(t, host.WithDefaults(host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.OnError(host.Is(errNoCustomer), host.AsDrop)))
+		in := rig.Attach(s.Host, "in", q)
+		fails := func(context.Context, *host.Message[[]byte]) error { return errors.New("always") }
+		host.Handle(in.Subscription("a"), fails)
+		host.Handle(in.Subscription("b"), fails, host.MaxAttempts(3))
+		s.Serve(t)
+		waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
+		s.ShutDown(t)
+		var attempts []string
+		for _, m := range q.Took("dead") {
+			attempts = append(attempts, m.Headers.Value("x-longshore-subscription")+m.Headers.Value("x-longshore-attempts"))
+		}
+		slices.Sort(attempts)
+		if diff := cmp.Diff([]string{"a2", "b3"}, attempts); diff != "" {
+			t.Errorf("dead letters (-want +got):\n%s", diff)
+		}
+	})
 }
 
 func TestInvalidDefaultIsReportedOnce(t *testing.T) {
@@ -121,7 +129,7 @@ func TestInvalidDefaultIsReportedOnce(t *testing.T) {
 		"unknown endpoint":          {host.DeadLetterTo(rig.Dest("elsewhere", "q")), rig.NewQueues(), []string{"a: DeadLetterTo"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewLosslessService(host.WithDefaults(c.rule, host.Lossy()))
+			s := rig.NewService(t, host.WithDefaults(c.rule))
 			in := rig.Attach(s.Host, "in", c.source)
 			for _, name := range []string{"a", "b", "c"} {
 				host.Handle(in.Subscription(name), rig.Acks)
@@ -139,7 +147,7 @@ func TestInvalidDefaultIsReportedOnce(t *testing.T) {
 
 // Explain shows the outcome of each kind of failure, and the snooze limits.
 func TestExplainShowsThePolicy(t *testing.T) {
-	s := rig.NewLosslessService(host.WithDefaults(host.OnPanic(host.FailFast), host.SnoozeLimit(3, time.Minute), host.Lossy()))
+	s := rig.NewService(t, host.WithDefaults(host.OnPanic(host.FailFast), host.SnoozeLimit(3, time.Minute)))
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxElapsed(time.Hour), host.DeadLetterTo(in.To("dead")),
 		host.Backoff(host.Constant(time.Second)), host.OnUndecodable(host.AsDeadLetter), host.OnError(host.Is(errNoCustomer), host.NeverRetry))
@@ -149,7 +157,7 @@ func TestExplainShowsThePolicy(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(tables[0].Brief()), " ")
 	for _, w := range []string{
-		"attempts within 1h of the first failure, backoff up to 1s, dead letters to dead@in",
+		"attempts within 1h of the first failure, backoff up to 1s, local retries, dead letters to dead@in",
 		"error Is(no such customer) any WARN(L-ERR); WARN(L-CAP-DL); PUBLISH(dead@in,n); ACK",
 		"panic any ERROR(L-PAN); ERROR(L-FF); RELEASE; STOP(the failure)",
 		"undecodable any NORUN; WARN(L-DEC); PUBLISH(dead@in,n); ACK",

@@ -5,7 +5,7 @@ package retries_test
 import (
 	"cmp"
 	"context"
-	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,8 +20,9 @@ import (
 // distant describes a transport whose broker takes a while to answer each Receive.
 type distant struct {
 	*rig.Queues
-	anonymous bool // deliveries have no identity
-	shared    bool // another consumer takes the requeued messages
+	profile   core.Capabilities // the capabilities before pluginapi.Held extends them
+	anonymous bool              // deliveries have no identity
+	shared    bool              // another consumer takes the requeued messages
 }
 
 const roundTrip = 5 * time.Millisecond
@@ -49,7 +50,7 @@ type distantSub struct {
 	d distant
 }
 
-func (s distantSub) Profiles() []core.Capabilities { return []core.Capabilities{rig.KindA} }
+func (s distantSub) Profiles() []core.Capabilities { return []core.Capabilities{s.d.profile} }
 
 func (s distantSub) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
 	b, err := s.Subscription.Receive(ctx, room)
@@ -74,40 +75,59 @@ func (s distantSub) Settle(ctx context.Context, vs []pluginapi.Verdict) []plugin
 }
 
 func TestRunWaitsForARetryThatRacesWithCaughtUp(t *testing.T) {
+	const nacks, copies, local = "native nacks", "republished copies", "local"
 	for name, tt := range map[string]struct {
 		source   distant
-		rules    []host.Rule
+		route    string // the start of Explain's description
+		delay    time.Duration
 		workers  int
 		handling time.Duration
 		runs     int32
 		within   time.Duration
 	}{
-		"requeue":                    {runs: 4, within: time.Second},
-		"requeue without identities": {source: distant{anonymous: true}, runs: 4, within: time.Second},
-		"delayed requeue":            {rules: []host.Rule{host.Backoff(host.Constant(time.Minute))}, runs: 4, within: 61 * time.Second},
-		"copy":                       {rules: []host.Rule{host.MaxAttempts(2)}, runs: 4, within: time.Second},
-		"copy behind a slow handler": {rules: []host.Rule{host.MaxAttempts(2)}, workers: 1, handling: time.Minute, runs: 4, within: 241 * time.Second},
-		"requeue that never returns": {source: distant{shared: true}, runs: 3, within: 6 * time.Second},
+		"requeue":                    {route: nacks, runs: 4, within: time.Second},
+		"requeue without identities": {route: nacks, source: distant{anonymous: true}, runs: 4, within: time.Second},
+		"delayed requeue":            {route: nacks, delay: time.Minute, runs: 4, within: 61 * time.Second},
+		"copy":                       {route: copies, runs: 4, within: time.Second},
+		"copy behind a slow handler": {route: copies, workers: 1, handling: time.Minute, runs: 4, within: 241 * time.Second},
+		"local retry":                {route: local, runs: 4, within: 2 * time.Second},
+		"requeue that never returns": {route: nacks, source: distant{shared: true}, runs: 3, within: 6 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
-				q.Source, tt.source.Queues = pluginapi.HeldCapabilities(rig.KindA), q
+				q.Source.Address = "orders"
+				rules := []host.Rule{host.Workers(cmp.Or(tt.workers, 4))}
+				switch tt.route {
+				case nacks:
+					q.Source.Counts = core.CountNative
+				case copies:
+					rules = append(rules, viaCopies)
+				}
+				tt.source.Queues, tt.source.profile = q, q.Source
+				q.Source = pluginapi.HeldCapabilities(q.Source)
 				q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return distantConn{c, tt.source} }
-				q.Put("own", "1", "2", "3")
-				q.Replay("own")
-				s := rig.NewService()
+				q.Put("orders", "1", "2", "3")
+				q.Replay("orders")
+				s := rig.NewService(t)
 				var runs atomic.Int32
 				var failed atomic.Bool
 				in := rig.Attach(s.Host, "in", q)
-				host.Handle(in.Subscription("own"), func(_ context.Context, m *host.Message[[]byte]) error {
+				host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 					runs.Add(1)
 					time.Sleep(tt.handling + roundTrip/2)
 					if string(m.Value) == "3" && !failed.Swap(true) {
-						return errors.New("not yet")
+						return host.RetryAfter(tt.delay, nil)
 					}
 					return nil
-				}, append(tt.rules, host.Workers(cmp.Or(tt.workers, 4)))...)
+				}, rules...)
+				tables, err := s.Explain(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got := tables[0].Profiles[0].Overview.Retries; !strings.HasPrefix(got, tt.route) {
+					t.Fatalf("got the route %q, want %s", got, tt.route)
+				}
 				began := time.Now()
 				if err := s.Run(t.Context()); err != nil {
 					t.Fatal(err)

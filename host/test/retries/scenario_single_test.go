@@ -73,7 +73,7 @@ func TestReceiveErrorsAreLogged(t *testing.T) {
 	q := rig.NewQueues()
 	q.Queue("orders").Strange = []pluginapi.Report{{Fault: &core.Fault{Code: core.FaultUnavailable, Message: "hiccup"}, Position: "line 3"}}
 	q.Put("orders", "one")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 	s.Serve(t)
 	waittest.Until(t, "the next message is acked", func() bool { return len(q.Verdicts("orders")) == 1 })

@@ -27,6 +27,7 @@ import (
 
 // scenario runs one row of the settlement table through a real host with an in-process transport.
 // It compares the transport's calls and the host's log with the row's expected steps.
+// The host is lossy and has no journal, because the table describes the rules without any defaults.
 type scenario struct {
 	row    string // the row's ID in internal/fate/testdata/rows.tsv
 	handle func(s *host.Subscription, ran func(payload string), rules ...host.Rule)

@@ -26,7 +26,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(rig.OpenSQLite(t)))
 				orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 				began := time.Now()
 				var runs []string
@@ -68,8 +68,8 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 				if diff := cmp.Diff(want, runs); diff != "" {
 					t.Errorf("runs (-want +got):\n%s", diff)
 				}
-				if got, want := fmt.Sprint(b.Verdicts("orders")), "[1 ack 2 ack 3 ack 4 ack]"; got != want {
-					t.Errorf("verdicts %v, want %v: two copies", got, want)
+				if got, want := fmt.Sprint(b.Verdicts("orders")), "[1 ack 2 ack]"; got != want {
+					t.Errorf("verdicts %v, want %v: two local retries", got, want)
 				}
 			})
 		})
@@ -81,7 +81,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 func TestSnoozeOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(rig.OpenSQLite(t)))
 		began := time.Now()
 		var runs []string
 		host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -91,7 +91,7 @@ func TestSnoozeOverACrash(t *testing.T) {
 				return host.Snooze(time.Minute, nil)
 			}
 			return nil
-		}, host.Workers(2), host.ByKeyFunc(func(core.Message) string { return "one" }))
+		}, host.Workers(2), host.AllowReordering(), host.ByKeyFunc(func(core.Message) string { return "one" }))
 		s := hosttest.Start(t, h, b)
 		b.Deliver("orders", hosttest.Text("a"), hosttest.Text("b"))
 		time.Sleep(30 * time.Second)
@@ -114,7 +114,7 @@ func TestSnoozeOverACrash(t *testing.T) {
 
 func TestSnoozeOfAMessageThatTheBrokerHasTakenBackUsesNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.CountingQueue(), true)
+		r := rig.NewLocal(t, hosttest.CountingTopic(), true) // its default route is a nack, so the broker counts the attempts
 		r.Start(func(context.Context, *rig.RawMessage) error {
 			if time.Since(r.Began) > 0 {
 				return nil
