@@ -11,7 +11,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 // restartBroker cuts all replicas off for the given time, and then restarts the broker.
@@ -81,7 +80,7 @@ func TestBrokerRestartKeepsTheOrderAndAttemptsOfPrefetchedMessages(t *testing.T)
 
 func TestBrokerRestartRefundsLeasesThatExpiredDuringIt(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.order = []host.Rule{host.ByKey()}
+		w.order = byKey
 		w.hangFirstRun("a1", 2*lease)
 		w.publish("a", 3)
 		w.add("a")
@@ -113,7 +112,7 @@ func TestHandlerThatHangsThroughABrokerRestartDelaysOtherKeysOnlyBriefly(t *test
 	for after := time.Second; after < lease; after += 2 * time.Second {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			simulate(t, unordered, func(w *world) {
-				w.order = []host.Rule{host.ByKey()}
+				w.order = byKey
 				w.hangFirstRun("a1", 3*lease)
 				w.publish("a", 3)
 				w.add("a")
@@ -133,7 +132,7 @@ func TestHandlerThatHangsThroughABrokerRestartDelaysOtherKeysOnlyBriefly(t *test
 func TestShutdownJustAfterABrokerRestartSpendsNoAttempt(t *testing.T) {
 	for _, handlerTime := range []time.Duration{3 * time.Second, 10 * time.Second} {
 		simulate(t, unordered, func(w *world) {
-			w.order = []host.Rule{host.ByKey()}
+			w.order = byKey
 			w.hangFirstRun("a1", handlerTime)
 			w.publish("a", 3)
 			r := w.add("a")
@@ -152,10 +151,9 @@ func TestHandlerThatHangsThroughABrokerRestartKeepsItsMessageFromOtherReplicas(t
 	const handlerTime = 15 * time.Second // within the drain limit
 	for order, configure := range map[string]func(*world){
 		"one worker": func(w *world) { w.order, w.workers = nil, 1 },
-		"by key":     func(w *world) { w.order = []host.Rule{host.ByKey()} },
-		"batches":    func(w *world) { w.batches, w.journal = true, memjournal.New() },
+		"by key":     func(w *world) { w.order = byKey },
+		"batches":    func(w *world) { w.batches = true },
 		"keep order": func(w *world) {
-			w.journal = memjournal.New()
 			w.order = []host.Rule{host.ByKeyFunc(func(core.Message) string { return "a" }), host.KeepOrder()}
 		},
 	} {

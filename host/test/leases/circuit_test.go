@@ -13,12 +13,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 var errDown = errors.New("the dependency is down")
-
-var serviceBackoff = host.Backoff(host.Exponential(time.Second, 5*time.Minute).Jitter(0.15))
 
 func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T) {
 	for _, c := range []struct {
@@ -34,8 +31,8 @@ func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			simulate(t, unordered, func(w *world) {
-				w.journal, w.order = memjournal.New(), nil
-				w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.MaxAttempts(c.attempts), host.StoreDeadLetters()}
+				w.order, w.unshared = nil, !c.local // only local retries use the journal
+				w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.MaxAttempts(c.attempts)}
 				if c.local {
 					w.rules = append(w.rules, host.LocalRetries())
 				}
@@ -50,6 +47,9 @@ func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T
 				w.publish("k", 300)
 				w.add("a")
 				time.Sleep(c.outage)
+				if local := w.stored() > 0; local != c.local {
+					w.t.Errorf("got local retries %t, want %t", local, c.local)
+				}
 				w.drain()
 				if got := len(w.allRuns()); got != 300 {
 					w.t.Errorf("%d messages have succeeded, want all 300", got)
@@ -61,8 +61,7 @@ func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T
 
 func TestOpenCircuitProbesWithNewMessagesOnceRetriesHaveUsedUpTheirTime(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
-		w.journal = memjournal.New()
-		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.MaxElapsed(10 * time.Minute), host.StoreDeadLetters()}
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.MaxElapsed(10 * time.Minute)}
 		end := time.Now().Add(20 * time.Minute)
 		w.work = func(context.Context, *replica, string) error {
 			time.Sleep(10 * time.Millisecond)
@@ -84,7 +83,7 @@ func TestOpenCircuitProbesWithNewMessagesOnceRetriesHaveUsedUpTheirTime(t *testi
 
 func TestOneBadMessageDoesNotKeepTheCircuitOpen(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.order, w.rules = nil, []host.Rule{host.CircuitBreaker(host.Circuit{Of: 1}), host.Backoff(host.Constant(time.Second))}
+		w.order, w.rules = nil, []host.Rule{host.CircuitBreaker(host.Circuit{Of: 1}), host.Backoff(host.Constant(time.Second)), host.MaxAttempts(1000)}
 		w.work = func(_ context.Context, _ *replica, m string) error {
 			if m == "bad1" {
 				return errDown
@@ -102,7 +101,6 @@ func TestOneBadMessageDoesNotKeepTheCircuitOpen(t *testing.T) {
 
 func TestOpenCircuitLeavesLockedKeysToAHealthyReplica(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
-		w.journal = memjournal.New()
 		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.Backoff(host.Constant(time.Second))}
 		w.work = func(_ context.Context, r *replica, _ string) error {
 			if r.name == "sick" {
@@ -127,7 +125,7 @@ func TestOpenCircuitLeavesLockedKeysToAHealthyReplica(t *testing.T) {
 
 func TestOpenCircuitLeavesStoredRetriesToAHealthyReplica(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
-		w.journal, w.workers = memjournal.New(), 16
+		w.workers = 16
 		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.Backoff(host.Constant(time.Second))}
 		w.work = func(_ context.Context, r *replica, _ string) error {
 			time.Sleep(time.Second)
@@ -151,7 +149,6 @@ func TestOpenCircuitLeavesStoredRetriesToAHealthyReplica(t *testing.T) {
 
 func TestSnoozedRetryKeepsItsDelayWhenTheCircuitReturnsLaterOnesOfItsKey(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
-		w.journal = memjournal.New()
 		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{Of: 4}), host.Backoff(host.Constant(10 * time.Second))}
 		var started sync.Map
 		var snoozerRuns atomic.Int32
@@ -181,8 +178,8 @@ func TestSnoozedRetryKeepsItsDelayWhenTheCircuitReturnsLaterOnesOfItsKey(t *test
 
 func TestStoredRetryClosesTheCircuitAheadOfNewMessagesThatAlwaysFail(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.journal, w.order = memjournal.New(), nil
-		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.LocalRetries()}
+		w.order = nil
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.LocalRetries()}
 		recovery := time.Now().Add(10 * time.Minute)
 		var recovered atomic.Bool
 		w.work = func(_ context.Context, _ *replica, message string) error {
@@ -204,8 +201,8 @@ func TestStoredRetryClosesTheCircuitAheadOfNewMessagesThatAlwaysFail(t *testing.
 
 func TestCircuitClosesSoonIfOnlyFirstAttemptsFail(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.journal, w.order = memjournal.New(), nil
-		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.LocalRetries()}
+		w.order = nil
+		w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), host.LocalRetries()}
 		var seen sync.Map
 		w.work = func(_ context.Context, _ *replica, message string) error {
 			if _, again := seen.LoadOrStore(message, true); !again {

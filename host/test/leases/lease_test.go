@@ -13,7 +13,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/leasetest"
@@ -140,7 +139,6 @@ func (w *world) restartFiveTimes() {
 
 func TestShutdownStoresMessagesNearTheDeliveryLimit(t *testing.T) {
 	simulate(t, limited, func(w *world) {
-		w.journal = memjournal.New()
 		w.restartFiveTimes()
 		w.wantRuns("k", "1 2 3 4 5 6 7 8 9 10 11 12 13 14")
 		w.log.ExpectNoWarnings(w.t)
@@ -148,7 +146,10 @@ func TestShutdownStoresMessagesNearTheDeliveryLimit(t *testing.T) {
 }
 
 func TestShutdownWithoutAJournalWarnsOfTheDeliveryLimit(t *testing.T) {
-	simulate(t, limited, func(w *world) {
+	redriven := limited
+	redriven.Reject = core.RejectDeadLetters // startup needs a place for dead letters
+	simulate(t, redriven, func(w *world) {
+		w.journal = nil
 		w.restartFiveTimes()
 		if len(w.log.Lines("WARN", "one delivery left", "raise the broker's delivery limit")) == 0 {
 			w.t.Error("got no warning")
@@ -161,7 +162,6 @@ var nearLimit = leasetest.Limited(3)
 
 func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
 	simulate(t, nearLimit, func(w *world) {
-		w.journal = memjournal.New()
 		w.order[0] = host.ByKeyFunc(func(core.Message) string {
 			time.Sleep(time.Second) // lets shutdown begin before the host has queued the message
 			return "k"
@@ -181,7 +181,7 @@ func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
 func TestShutdownStoresMessagesWithoutWaitingForARateLimit(t *testing.T) {
 	for _, limit := range []host.Rule{host.RateLimit(0.001, 1), host.SharedRateLimit("mail", 0.001, 1)} {
 		simulate(t, nearLimit, func(w *world) {
-			w.journal, w.workers, w.rules = memjournal.New(), 16, []host.Rule{limit}
+			w.workers, w.rules = 16, []host.Rule{limit}
 			w.publish("k", 3)
 			r := w.add("a")
 			time.Sleep(time.Second)
@@ -196,7 +196,7 @@ func TestShutdownStoresMessagesWithoutWaitingForARateLimit(t *testing.T) {
 
 func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 	simulate(t, nearLimit, func(w *world) {
-		w.journal, w.workers = memjournal.New(), 16
+		w.workers = 16
 		w.work = func(_ context.Context, _ *replica, m string) error {
 			time.Sleep(2 * time.Second)
 			if m == "left1" {
@@ -221,7 +221,7 @@ func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 
 func TestShutdownStoresSnoozedMessagesOfABatchHandler(t *testing.T) {
 	simulate(t, nearLimit, func(w *world) {
-		w.journal, w.batches = memjournal.New(), true
+		w.batches = true
 		w.work = func(context.Context, *replica, string) error { return host.Snooze(time.Minute, nil) }
 		w.publish("k", 4)
 		r := w.add("a")
@@ -252,7 +252,6 @@ func TestShutdownStoresTheMessagesOfAPartialBatch(t *testing.T) {
 					w.t.Error("the handler was called")
 					return nil
 				}
-				w.journal = memjournal.New()
 				w.register = func(s *host.Subscription) { host.HandleBatch(s, 4, 10*time.Second, handle, host.LocalRetries()) }
 				w.publish("k", 3)
 				r := w.add("a")

@@ -25,7 +25,7 @@ func eachOrder(t *testing.T, test func(*world)) {
 		order        []host.Rule
 	}{
 		{"one worker", "partition-key", unordered, 1, nil},
-		{"ByKey", "partition-key", unordered, 4, []host.Rule{host.ByKey()}},
+		{"ByKey", "partition-key", unordered, 4, byKey},
 		{"KeepOrder with ByKeyFunc", "tenant", refunding, 4, []host.Rule{byTenant, host.KeepOrder()}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestHangingHandlersDoNotReorderPrefetchedMessages(t *testing.T) {
 
 func TestIdleWorkerGetsAMessageAfterAnotherHasSkippedABusyKey(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.order, w.workers = []host.Rule{host.ByKey()}, 3
+		w.order, w.workers = byKey, 3
 		w.work = func(ctx context.Context, r *replica, m string) error {
 			if m == "a1" || m == "b1" {
 				return takes(10*time.Second)(ctx, r, m)
@@ -115,7 +115,7 @@ func TestFetchDoesNotOvertakeThePluginsRefund(t *testing.T) {
 
 func TestFetchDoesNotOvertakeTheHostsRefund(t *testing.T) {
 	simulate(t, unordered, func(w *world) {
-		w.order, w.work = []host.Rule{host.ByKey()}, takes(time.Millisecond)
+		w.order, w.work = byKey, takes(time.Millisecond)
 		w.publish("k", 2)
 		r := w.add("a")
 		r.sub.Pause()

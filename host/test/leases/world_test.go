@@ -23,16 +23,20 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
+// byKey runs each key in order, but lets later messages overtake a retry.
+var byKey = []host.Rule{host.ByKey(), host.AllowReordering()}
+
 // world is a broker and the replicas of one service.
 type world struct {
 	t        *testing.T
 	broker   *memory.Broker
 	queue    *leasetest.Queue
 	versions map[string]int       // the newest version of each key
-	journal  *memjournal.Database // nil if the service has no journal
+	journal  *memjournal.Database // a test of running without a journal sets it to nil
 	log      logtest.Log
 
 	// Set these before a replica starts.
+	unshared  bool // the journal serves one replica, like SQLite, and so has no outbox to poll
 	keyHeader string
 	excess    int // how many messages each fetch takes beyond its credit
 	workers   int
@@ -62,6 +66,7 @@ func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, broker: memtest.Broker(t), versions: make(map[string]int), workers: 4, work: takes(0)}
 		w.order, w.keyHeader = []host.Rule{host.ByKey(), host.KeepOrder()}, "partition-key"
+		w.journal = memjournal.New()
 		w.queue = leasetest.NewQueue(w.broker, "in", caps)
 		defer func() {
 			for _, r := range w.replicas {
@@ -102,13 +107,16 @@ func (w *world) add(name string) *replica {
 
 func (r *replica) start() {
 	w := r.w
-	opts := []host.Option{host.WithLogger(w.log.Logger().With("replica", r.name)), host.WithDrainLimit(20 * time.Second)}
-	if w.journal != nil {
+	opts := []host.Option{host.WithLogger(w.log.Logger().With("replica", r.name))}
+	switch {
+	case w.unshared:
+		opts = append(opts, host.WithJournal(w.journal.Open(r.name, nil).Alone()))
+	case w.journal != nil:
 		opts = append(opts, host.WithJournal(w.journal.Open(r.name, nil)))
 	}
 	session := w.queue.NewSession()
 	session.Call, session.Has, session.Excess = r.call, r.has, w.excess
-	h := host.New(append(opts, host.WithDefaults(host.Lossy()))...)
+	h := host.New(opts...)
 	r.sub = h.Endpoint("broker", host.Plugin{InProcess: session.Transport(), Optional: true}, nil).Subscription("in")
 	switch {
 	case w.register != nil:
