@@ -31,7 +31,7 @@ func TestPublishedEventHasItsTransportsHeaderNamesAndANewID(t *testing.T) {
 	for transport, prefix := range map[string]string{"kafka": "ce_", "nats": "ce-", "rabbitmq": "cloudEvents:", "mqtt": "", "other": "ce-"} {
 		synctest.Test(t, func(t *testing.T) {
 			b, tx := hosttest.NewBroker(), new(rig.RecordingTx)
-			s := rig.NewService(b.Replace())
+			s := rig.NewService(t, b.Replace())
 			orders := host.To[rig.OrderPlaced](s.Host, s.Endpoint("out", host.Plugin{Name: transport}, nil).To("orders"))
 			s.Serve(t)
 			if _, err := orders.Publish(t.Context(), rig.OrderPlaced{}, placed); err != nil {
@@ -95,7 +95,7 @@ func TestRawEventsInABatchHaveTheSameFormInBothModes(t *testing.T) {
 		host.HandleBatch(r.Declare(), 2, time.Second, func(_ context.Context, ms []*host.Message[core.Message]) []error {
 			batch = append(batch, ms...)
 			return nil
-		}, host.CloudEvents(), host.StoreDeadLetters())
+		}, host.CloudEvents())
 		r.HandleAll(binaryEvent("1", "paid", "7").With("content-type", "application/json"), hosttest.Text("x"), structuredEvent("1", "paid", "7"))
 		r.ExpectLetter("not a CloudEvent")
 		r.Expect("2", len(batch))

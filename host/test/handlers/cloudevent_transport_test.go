@@ -22,7 +22,7 @@ var paidEvent = host.WithCloudEvent(host.CloudEvent{Source: "/shop", Type: "paid
 func TestEventHasThePrefixThatItsTransportDeclares(t *testing.T) {
 	for prefix, structured := range map[string]bool{"cloudEvents_": false, "": false, "unknown-": true} {
 		synctest.Test(t, func(t *testing.T) {
-			for _, s := range []*rig.Service{rig.NewService(), rig.NewService(hosttest.NewBroker().Replace())} {
+			for _, s := range []*rig.Service{rig.NewService(t), rig.NewService(t, hosttest.NewBroker().Replace())} {
 				q := rig.NewQueues()
 				q.Name, q.EventPrefix = "kafka", &prefix
 				out, tx := host.To[int](s.Host, rig.Attach(s.Host, "out", q).To("out")), new(rig.RecordingTx)
@@ -47,7 +47,7 @@ func limitHeaders(b *hosttest.Broker, name string, n int) {
 
 func TestPublishedEventIsStructuredOnlyIfItHasTooManyHeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, tx := rig.NewLocal(t, hosttest.Queue(), false), new(rig.RecordingTx)
+		r, tx := rig.NewLocal(t, hosttest.Queue(), true), new(rig.RecordingTx)
 		limitHeaders(r.Broker, "out", 6)
 		host.Handle(r.Declare(), rig.Acks)
 		out := host.To[int](r.Host, rig.Dest("in", "out"))
@@ -125,7 +125,7 @@ func TestEndpointsOwnPrefixAppliesToPublishesAndForwards(t *testing.T) {
 
 func TestUnknownEventPrefixFailsStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService(hosttest.NewBroker().Replace())
+		s := rig.NewService(t, hosttest.NewBroker().Replace())
 		s.Endpoint("out", host.Plugin{Name: "rabbitmq"}, nil).CloudEventsPrefix("ce:")
 		if err := rig.StartError(t, s); !strings.Contains(err.Error(), `unknown prefix "ce:"`) {
 			t.Errorf("got %v", err)

@@ -73,7 +73,7 @@ func put(q *rig.Queues, name, contentType, payload string) {
 
 func TestCodecIsChosenByContentType(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService(host.WithCodec(csvLines))
+	s := rig.NewService(t, host.WithCodec(csvLines))
 	e := rig.Attach(s.Host, "in", in)
 	var handled rig.HookLog
 	host.Handle(e.Subscription("values"), func(_ context.Context, m *host.Message[line]) error {
@@ -117,12 +117,12 @@ func TestCodecIsChosenByContentType(t *testing.T) {
 	if diff := cmp.Diff([]core.Message{{Name: "out", Payload: []byte("7,8"), Headers: header("text/csv")}}, in.Took("out")); diff != "" {
 		t.Errorf("published (-want +got):\n%s", diff)
 	}
-	waittest.Until(t, "both undecodable messages are logged", func() bool { return len(s.Log.Lines("code=L-DEC")) == 2 })
+	waittest.Until(t, "both undecodable messages are logged", func() bool { return len(s.Log.Lines("level=WARN", "code=L-DEC")) == 2 })
 }
 
 func TestCodecReplacesTheBuiltInJSONAndProtobufCodecs(t *testing.T) {
 	var seen []string
-	s := rig.NewService(host.WithCodec(spy{"application/json", &seen}), host.WithCodec(spy{"application/protobuf", &seen}))
+	s := rig.NewService(t, host.WithCodec(spy{"application/json", &seen}), host.WithCodec(spy{"application/protobuf", &seen}))
 	in := rig.NewQueues()
 	e := rig.Attach(s.Host, "in", in)
 	host.Handle(e.Subscription("structs"), func(context.Context, *host.Message[line]) error { return nil })
@@ -138,7 +138,7 @@ func TestCodecReplacesTheBuiltInJSONAndProtobufCodecs(t *testing.T) {
 }
 
 func TestJSONCodecAppliesWithoutAContentType(t *testing.T) {
-	s := rig.NewService(host.WithCodec(lines{[]string{"application/json"}}))
+	s := rig.NewService(t, host.WithCodec(lines{[]string{"application/json"}}))
 	in := rig.NewQueues()
 	e := rig.Attach(s.Host, "in", in)
 	to := host.To[line](s.Host, e.To("out"))
@@ -178,14 +178,14 @@ func (c spy) Unmarshal(_ []byte, v any) error {
 
 func TestCodecPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService(host.WithCodec(csvLines))
+	s := rig.NewService(t, host.WithCodec(csvLines))
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("values"),
-		func(context.Context, *host.Message[line]) error { return nil }, host.OnPanic(host.AsAck))
+		func(context.Context, *host.Message[line]) error { return nil }, host.OnPanic(host.AsDrop))
 	s.Serve(t)
 	put(in, "values", "text/csv", "panic,1")
-	waittest.Until(t, "it is acked", func() bool { return len(in.Verdicts("values")) == 1 })
-	if got := in.Verdicts("values"); got[0] != "ack panic,1" {
-		t.Errorf("got %v, want the ack that OnPanic selects", got)
+	waittest.Until(t, "it is settled", func() bool { return len(in.Verdicts("values")) == 1 })
+	if got := in.Verdicts("values"); got[0] != "reject panic,1" {
+		t.Errorf("got %v, want the reject that OnPanic selects", got)
 	}
 	if len(s.Log.Lines("code=L-PAN", "no such line")) != 1 {
 		t.Error("the panic is not logged")
@@ -193,7 +193,7 @@ func TestCodecPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 }
 
 func TestInvalidCodecsAndContentTypesFailStartup(t *testing.T) {
-	s := rig.NewService(host.WithCodec(nil), host.WithCodec(lines{}), host.WithCodec(lines{[]string{"text/csv; x=y"}}),
+	s := rig.NewService(t, host.WithCodec(nil), host.WithCodec(lines{}), host.WithCodec(lines{[]string{"text/csv; x=y"}}),
 		host.WithCodec(lines{[]string{" "}}), host.WithCodec(lines{[]string{"text/csv"}}), host.WithCodec(lines{[]string{"text/plain", "TEXT/CSV"}}))
 	e := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(e.Subscription("a"), func(context.Context, *host.Message[line]) error { return nil }, host.DefaultContentType("text/none"))

@@ -48,7 +48,7 @@ func TestTextIsDecodedIntoAString(t *testing.T) {
 
 func TestTombstoneIsNotAnEmptyString(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
-		handlerOf[string](host.DefaultContentType("text/plain"), host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))(r)
+		handlerOf[string](host.DefaultContentType("text/plain"))(r)
 		r.Expect(`1`, len(r.HandleAll(hosttest.Text(""), hosttest.Text("").With(core.NullHeader, "true"))))
 		r.ExpectLetter("AllowNull")
 	})

@@ -30,11 +30,6 @@ func handlerOf[T any](rules ...host.Rule) func(*rig.Local) {
 	return func(r *rig.Local) { host.Handle(r.Declare(), rig.Recorded[T](r), rules...) }
 }
 
-// storing is handlerOf with rules that store undecodable messages.
-func storing[T any](rules ...host.Rule) func(*rig.Local) {
-	return handlerOf[T](append(rules, host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))...)
-}
-
 func TestValueInAnEnvelopeIsUndecodable(t *testing.T) {
 	type id struct{ ID int }
 	type order struct {
@@ -46,13 +41,13 @@ func TestValueInAnEnvelopeIsUndecodable(t *testing.T) {
 		m        hosttest.Message
 		member   string
 	}{
-		"struct":           {storing[id](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
-		"pointer":          {storing[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped), "payload"},
-		"event":            {storing[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped), "payload"},
-		"more members":     {storing[id](), hosttest.Text(`{"a":"\"}\\", "data": {"b":1e999, "id" : 1}}`), "data"},
-		"an omitted field": {storing[order](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
-		"two envelopes":    {storing[id](), hosttest.Text(`{"detail":{"data":{"ID":1}}}`), "detail.data"},
-		"escaped name":     {storing[id](), hosttest.Text(`{"payload":{"\u0049D":1}}`), "payload"},
+		"struct":           {handlerOf[id](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
+		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped), "payload"},
+		"event":            {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped), "payload"},
+		"more members":     {handlerOf[id](), hosttest.Text(`{"a":"\"}\\", "data": {"b":1e999, "id" : 1}}`), "data"},
+		"an omitted field": {handlerOf[order](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
+		"two envelopes":    {handlerOf[id](), hosttest.Text(`{"detail":{"data":{"ID":1}}}`), "detail.data"},
+		"escaped name":     {handlerOf[id](), hosttest.Text(`{"payload":{"\u0049D":1}}`), "payload"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
@@ -66,7 +61,7 @@ func TestValueInAnEnvelopeIsUndecodable(t *testing.T) {
 
 func TestEnvelopeIsUndecodableAfterTheWarning(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
-		storing[rig.OrderPlaced]()(r)
+		handlerOf[rig.OrderPlaced]()(r)
 		r.Expect("1 1", len(r.HandleAll(hosttest.Text(unrelated), hosttest.Text(enveloped))), len(r.Log.Lines(noMatch)))
 		r.ExpectLetter(`inside the member "payload"`)
 	})
@@ -76,13 +71,13 @@ func TestStructOfOptionalFieldsGetsNoDeadLetters(t *testing.T) {
 	type coupon struct{ Coupon string }
 	type gift struct{ Coupon, Name string }
 	for payload, register := range map[string]func(*rig.Local){
-		`{"id":1}`:                                 storing[coupon](),
-		`{"id":1,"customer":{}}`:                   storing[coupon](),
-		`{"id":1,"customer":{"kind":"coupon"}}`:    storing[coupon](),
-		`{"id":1,"items":[{"coupon":"a"}]}`:        storing[coupon](),
-		`{"last":{"coupon":"a"},"coupon":null}`:    storing[coupon](),
-		`{"last":{"coupon":"a"},"\u0063oupon":""}`: storing[coupon](),
-		`{"customer":{"id":1,"name":"Ada"}}`:       storing[gift](),
+		`{"id":1}`:                                 handlerOf[coupon](),
+		`{"id":1,"customer":{}}`:                   handlerOf[coupon](),
+		`{"id":1,"customer":{"kind":"coupon"}}`:    handlerOf[coupon](),
+		`{"id":1,"items":[{"coupon":"a"}]}`:        handlerOf[coupon](),
+		`{"last":{"coupon":"a"},"coupon":null}`:    handlerOf[coupon](),
+		`{"last":{"coupon":"a"},"\u0063oupon":""}`: handlerOf[coupon](),
+		`{"customer":{"id":1,"name":"Ada"}}`:       handlerOf[gift](),
 	} {
 		t.Run(payload, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
@@ -100,10 +95,10 @@ func TestJSONNullNeedsAllowNull(t *testing.T) {
 		payload string
 		want    string
 	}{
-		"struct":      {storing[struct{ ID int }], "null", "[{ID:0}(null)]"},
-		"pointer":     {storing[*rig.OrderPlaced], "null", "[<nil>(null)]"},
-		"number":      {storing[int], "null", "[0(null)]"},
-		"white space": {storing[struct{ ID int }], "\ufeff null\r\n", "[{ID:0}(null)]"},
+		"struct":      {handlerOf[struct{ ID int }], "null", "[{ID:0}(null)]"},
+		"pointer":     {handlerOf[*rig.OrderPlaced], "null", "[<nil>(null)]"},
+		"number":      {handlerOf[int], "null", "[0(null)]"},
+		"white space": {handlerOf[struct{ ID int }], "\ufeff null\r\n", "[{ID:0}(null)]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {

@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
@@ -137,7 +138,7 @@ func (s *hostStorm) register(kind string, source core.Capabilities) {
 		rules = append(rules, host.RetryTo(in.To("orders")))
 	}
 	if keyed {
-		rules = append(rules, host.ByKeyFunc(func(m core.Message) string { return stormKey(m.Payload) }))
+		rules = append(rules, host.AllowReordering(), host.ByKeyFunc(func(m core.Message) string { return stormKey(m.Payload) }))
 	}
 	if s.n(3) == 0 {
 		rules = append(rules, host.RateLimit(100, pick(s, 1, 10)))
@@ -237,7 +238,15 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 	limit := pick(s, 0, 100*time.Millisecond, 10*time.Second)
 	s.note("kind %s limit %v", kind, limit)
 	s.b = hosttest.NewBroker()
-	s.h = host.New(windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second), host.WithDefaults(host.Lossy()))
+	opts := []host.Option{
+		windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second),
+	}
+	if s.n(3) > 0 {
+		opts = append(opts, host.WithJournal(memjournal.New().Open("a", nil).Alone()))
+	} else {
+		s.note("without a journal")
+	}
+	s.h = host.New(opts...)
 	s.register(kind, source)
 	if s.n(3) == 0 {
 		s.orders.Pause()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -28,7 +29,7 @@ func TestPause(t *testing.T) {
 
 func testPause(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	began, release := make(chan string, 10), make(chan struct{})
 	orders := rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(3, 0))
 	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
@@ -66,37 +67,33 @@ func testPause(t *testing.T) {
 	orders.Resume() // has no effect after Run has returned
 }
 
-// On a source that cannot redeliver, shutdown handles the prefetched messages even while paused.
+// On a source that cannot redeliver, shutdown stores the prefetched messages of a paused subscription for the
+// next startup. Without a journal, it handles them.
 func TestShutdownWhilePausedLosesNoMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		in := rig.NewQueues()
-		in.Source = core.Capabilities{Unsettled: core.UnsettledLost, Address: "own"}
-		s := rig.NewService()
-		began, release := make(chan struct{}, 10), make(chan struct{})
-		var handled rig.HookLog
-		orders := rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(1024, 0))
-		host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
-			handled.Add("%s", m.Value)
-			began <- struct{}{}
+	rig.WithAndWithoutJournal(t, hosttest.Stream(), func(t *testing.T, r *rig.Local) {
+		release := make(chan struct{})
+		r.Window = []host.SubscriptionOption{host.Window(1024, 0)}
+		r.Send("one", "two", "three") // queue these before startup, so that they are prefetched together
+		r.Start(func(context.Context, *rig.RawMessage) error {
 			<-release
 			return nil
-		}, host.MaxAttempts(3))
-		in.Put("orders", "one", "two", "three") // queue these before startup, so that they are prefetched together
-		s.Serve(t)
-		waittest.Receive(t, began)
-		orders.Pause()
+		})
+		r.Sub.Pause()
 		close(release)
-		s.ShutDown(t)
-		if diff := cmp.Diff([]string{"one", "three", "two"}, handled.All()); diff != "" {
-			t.Errorf("handled (-want +got):\n%s", diff)
+		r.Expect("[one#1@0s]", r.After(0))
+		r.ShutDown(t)
+		if r.Store != nil {
+			r.Expect("[]", r.After(0))
+			r.Start(rig.Acks)
 		}
+		r.Expect("[two#1@0s three#1@0s]", r.After(time.Second))
 	})
 }
 
 func TestWorkersLimitsConcurrency(t *testing.T) {
 	const workers = 4
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var now, most atomic.Int32
 	all := make(chan struct{})
 	met := sync.OnceFunc(func() { close(all) })
@@ -137,7 +134,7 @@ func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				in := rig.NewQueues()
-				s := rig.NewService()
+				s := rig.NewService(t)
 				var mu sync.Mutex
 				order := make(map[byte][]string)
 				busy := make(map[byte]bool)
@@ -155,7 +152,7 @@ func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 					busy[k] = false
 					mu.Unlock()
 					return nil
-				}, host.Workers(3), rule)
+				}, host.Workers(3), host.AllowReordering(), rule)
 				putKeyed(in, "orders", "a1", "b1", "a2", "c1", "a3", "b2", "c2", "a4")
 				s.Launch(t)
 				time.Sleep(6 * time.Second) // long enough for the slowest key to finish
@@ -177,12 +174,12 @@ func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 // Later messages are still handled.
 func TestKeyFunctionPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var handled rig.HookLog
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		handled.Add("%s", m.Value)
 		return nil
-	}, host.Workers(2), host.OnPanic(host.AsDrop), host.ByKeyFunc(func(m core.Message) string {
+	}, host.Workers(2), host.OnPanic(host.AsDrop), host.AllowReordering(), host.ByKeyFunc(func(m core.Message) string {
 		switch string(m.Payload) {
 		case "panic":
 			panic("ouch")
@@ -210,7 +207,7 @@ func TestKeyFunctionPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 func TestRateLimitAllowsABurstAndThenSpacesCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		var began time.Time
 		var got []time.Duration
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -232,7 +229,7 @@ func TestRateLimitAllowsABurstAndThenSpacesCalls(t *testing.T) {
 func TestCircuitBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		var began time.Time
 		var handled rig.HookLog
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {

@@ -28,14 +28,15 @@ func TestFailuresAreRateLimitedOnlyIfTheMessageIsKept(t *testing.T) {
 		rules         []host.Rule
 		want          string // the warnings about single messages, and those that count 90 more
 	}{
-		"undecodable, kept":    {"L-DEC", "{%d", []host.Rule{dead, host.OnUndecodable(host.AsDeadLetter)}, "10 1"},
-		"undecodable, dropped": {"L-DEC", "{%d", []host.Rule{dead, host.OnUndecodable(host.AsDrop)}, "100 0"},
-		"failed, kept":         {"L-ERR", "%d", []host.Rule{dead}, "10 1"},
-		"failed, discarded":    {"L-ERR", "%d", nil, "100 0"},
+		"undecodable, kept":    {"L-DEC", "{%d", nil, "10 1"},
+		"undecodable, dropped": {"L-DEC", "{%d", []host.Rule{host.OnUndecodable(host.AsDrop)}, "100 0"},
+		"failed, stored":       {"L-ERR", "%d", nil, "10 1"},
+		"failed, published":    {"L-ERR", "%d", []host.Rule{dead}, "10 1"},
+		"failed, lossy":        {"L-ERR", "%d", []host.Rule{host.Lossy()}, "100 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := rig.NewLocal(t, hosttest.Queue(), false)
+				r := rig.NewLocal(t, hosttest.Queue(), true)
 				host.Handle(r.Declare(), handle, append(c.rules, host.MaxAttempts(1))...)
 				r.Serve(t)
 				for i := range 100 {

@@ -32,12 +32,28 @@ func (e *brittle) Error() string {
 	return e.text
 }
 
+// newHost returns a host with the defaults that users have, whose endpoints use b.
+func newHost(t *testing.T, b *hosttest.Broker, opts ...host.Option) *host.Host {
+	t.Helper()
+	s := rig.NewService(t, append(opts, windowtest.Automatic(b))...)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("host's log:\n" + s.Log.String())
+		}
+	})
+	return s.Host
+}
+
+// oneAttempt publishes each failed message to "dead". Verdicts alone do not show a failure, because
+// the host also acks the messages that it stores.
+var oneAttempt = []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead"))}
+
 // onBroker runs test in a synctest bubble, against a host whose endpoint "in" uses a new test broker.
 func onBroker(t *testing.T, register func(h *host.Host, in *host.Endpoint), test func(b *hosttest.Broker, s *hosttest.Service), opts ...host.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(append(opts, host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t))...)
+		h := newHost(t, b, opts...)
 		register(h, h.Endpoint("in", host.Plugin{Name: "queues"}, nil))
 		test(b, hosttest.Start(t, h, b))
 	})
@@ -131,12 +147,11 @@ func (j *faultyJournal) WriteLocal(ctx context.Context, b localretry.Batch) erro
 // the forward failed.
 func TestOnNotAckedPanicDoesNotAffectSettlement(t *testing.T) {
 	for name, tt := range map[string]struct {
-		err   error
-		rules []host.Rule
-		want  string
+		err  error
+		want string // the verdicts and the dead letters
 	}{
-		"handler": {host.Drop(nil), nil, "[1 reject]"},
-		"publish": {nil, []host.Rule{host.MaxAttempts(1)}, "[1 reject]"},
+		"handler": {host.Drop(nil), "[1 reject] []"},
+		"publish": {nil, `[1 ack] ["x"]`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBroker(t, func(_ *host.Host, in *host.Endpoint) {
@@ -144,12 +159,12 @@ func TestOnNotAckedPanicDoesNotAffectSettlement(t *testing.T) {
 					m.OnNotAcked(func(error) { panic("undo") })
 					m.OnNotAcked(func(error) { runtime.Goexit() })
 					return tt.err
-				}, append(tt.rules, host.Forward(in.To("out")))...)
+				}, append(oneAttempt, host.Forward(in.To("out")))...)
 			}, func(b *hosttest.Broker, s *hosttest.Service) {
 				b.FailPublishes("out", hosttest.Refused, 1)
 				b.Deliver("orders", hosttest.Text("x"))
 				s.Wait()
-				if got := fmt.Sprint(b.Verdicts("orders")); got != tt.want {
+				if got := fmt.Sprint(b.Verdicts("orders"), b.Published("dead")); got != tt.want {
 					t.Errorf("got %s, want %s", got, tt.want)
 				}
 			})
@@ -173,29 +188,32 @@ func TestBatchesThatAreReordered(t *testing.T) {
 	byValue := func(x, y *host.Message[[]byte]) int { return strings.Compare(string(x.Value), string(y.Value)) }
 	for name, tt := range map[string]struct {
 		f    func(ms messages) []error
-		want string // the verdicts; 1 to 4 are the messages c, b, a and d
+		want string // the verdicts, then the dead letters; 1 to 4 are the messages c, b, a and d
 	}{
 		"sorted":             {func(ms messages) []error { slices.SortFunc(ms, byValue); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 ack"},
 		"sorted, all acked":  {func(ms messages) []error { slices.SortFunc(ms, byValue); return nil }, "1 ack, 2 ack, 3 ack, 4 ack"},
 		"emptied, all acked": {func(ms messages) []error { clear(ms); return nil }, "1 ack, 2 ack, 3 ack, 4 ack"},
 		"one taken out": {func(ms messages) []error {
 			return bad(slices.DeleteFunc(ms, func(m *host.Message[[]byte]) bool { return string(m.Value) == "b" }))
-		}, "1 ack, 2 reject, 3 reject, 4 ack"}, // "b" has no result, so its only attempt fails
-		"one twice":             {func(ms messages) []error { ms[0] = ms[2]; return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
-		"a clone":               {func(ms messages) []error { ms[0] = ms[0].Clone(); return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
-		"an unknown message":    {func(ms messages) []error { ms[3] = new(host.Message[[]byte]); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 reject"},
-		"emptied, then a panic": {func(ms messages) []error { clear(ms); panic("no") }, "1 reject, 2 reject, 3 reject, 4 reject"},
+		}, "1 ack, 2 ack, 3 reject, 4 ack, dead b"}, // "b" has no result, so its only attempt fails
+		"one twice":             {func(ms messages) []error { ms[0] = ms[2]; return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 ack, dead c"},
+		"a clone":               {func(ms messages) []error { ms[0] = ms[0].Clone(); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 ack, dead c"},
+		"an unknown message":    {func(ms messages) []error { ms[3] = new(host.Message[[]byte]); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 ack, dead d"},
+		"emptied, then a panic": {func(ms messages) []error { clear(ms); panic("no") }, "1 ack, 2 ack, 3 ack, 4 ack, dead a, dead b, dead c, dead d"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBroker(t, func(_ *host.Host, in *host.Endpoint) {
 				host.HandleBatch(in.Subscription("orders"), 4, time.Second,
-					func(_ context.Context, ms messages) []error { return tt.f(ms) }, host.MaxAttempts(1))
+					func(_ context.Context, ms messages) []error { return tt.f(ms) }, oneAttempt...)
 			}, func(b *hosttest.Broker, s *hosttest.Service) {
 				b.Deliver("orders", hosttest.Text("c"), hosttest.Text("b"), hosttest.Text("a"), hosttest.Text("d"))
 				s.Wait()
 				var got []string
 				for _, v := range b.Verdicts("orders") {
 					got = append(got, v.String())
+				}
+				for _, m := range b.Published("dead") {
+					got = append(got, "dead "+m.Text())
 				}
 				slices.Sort(got)
 				if got := strings.Join(got, ", "); got != tt.want {

@@ -43,7 +43,7 @@ func TestBatches(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				in := rig.NewQueues()
-				s := rig.NewService()
+				s := rig.NewService(t)
 				var began time.Time
 				var got []string
 				host.HandleBatch(rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(c.window, 0)), c.max, 5*time.Second,
@@ -72,6 +72,7 @@ func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 	for name, c := range map[string]struct {
 		handle func(ctx context.Context) []error
 		rules  []host.Rule
+		dead   bool // the messages become dead letters, and are not dropped
 		log    string
 	}{
 		"panic":             {handle: func(context.Context) []error { panic("ouch") }, log: "panic=ouch"},
@@ -82,12 +83,12 @@ func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 			return []error{host.Drop(ctx.Err()), host.Drop(ctx.Err())}
 		},
 			rules: []host.Rule{host.Timeout(time.Second)}, log: "deadline exceeded"},
-		"empty result": {handle: func(context.Context) []error { return []error{} }, rules: []host.Rule{host.MaxAttempts(1)}, log: "expected=2 returned=0"},
+		"empty result": {handle: func(context.Context) []error { return []error{} }, rules: oneAttempt, dead: true, log: "expected=2 returned=0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				in := rig.NewQueues()
-				s := rig.NewService()
+				s := rig.NewService(t)
 				calls := 0
 				host.HandleBatch(rig.Attach(s.Host, "in", in).Subscription("orders"), 2, time.Second,
 					func(ctx context.Context, ms []*host.Message[[]byte]) []error {
@@ -101,8 +102,12 @@ func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 				s.Launch(t)
 				time.Sleep(time.Minute)
 				s.ShutDown(t)
-				if diff := cmp.Diff([]string{"ack c", "ack d", "reject a", "reject b"}, in.Verdicts("orders")); diff != "" {
-					t.Errorf("verdicts (-want +got):\n%s", diff)
+				want := "[ack c ack d reject a reject b] []"
+				if c.dead {
+					want = "[ack a ack b ack c ack d] [a b]"
+				}
+				if got := fmt.Sprint(in.Verdicts("orders"), in.Texts("dead")); got != want {
+					t.Errorf("got the verdicts and dead letters %s, want %s", got, want)
 				}
 				if len(s.Log.Lines(c.log)) == 0 {
 					t.Errorf("no log line contains %q", c.log)
@@ -116,7 +121,7 @@ func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService(host.WithCodec(csvLines))
+		s := rig.NewService(t, host.WithCodec(csvLines))
 		var got []string
 		host.HandleBatch(rig.Attach(s.Host, "in", in).Subscription("lines"), 10, time.Second,
 			func(_ context.Context, ms []*host.Message[line]) []error {
@@ -124,7 +129,7 @@ func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 					got = append(got, m.Value.A)
 				}
 				return nil
-			}, host.OnPanic(host.AsAck), host.DefaultContentType("text/csv"), host.Workers(2),
+			}, host.OnPanic(host.AsDrop), host.DeadLetterTo(rig.Dest("in", "dead")), host.DefaultContentType("text/csv"), host.Workers(2),
 			host.ByKeyFunc(func(m core.Message) string {
 				if strings.HasPrefix(string(m.Payload), "key") {
 					panic("no key")
@@ -138,8 +143,11 @@ func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 		if diff := cmp.Diff([]string{"a", "b"}, got); diff != "" {
 			t.Errorf("handled (-want +got):\n%s", diff)
 		}
-		if diff := cmp.Diff([]string{"ack a,1", "ack b,1", "ack key,1", "ack panic,1", "reject wrong"}, in.Verdicts("lines")); diff != "" {
+		if diff := cmp.Diff([]string{"ack a,1", "ack b,1", "ack wrong", "reject key,1", "reject panic,1"}, in.Verdicts("lines")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff([]string{"wrong"}, in.Texts("dead")); diff != "" {
+			t.Errorf("dead letters (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -148,7 +156,7 @@ func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 func TestBatchForwardsEachAckedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		var hooks, undone rig.HookLog
 		host.HandleBatch(rig.Attach(s.Host, "in", in).Subscription("orders"), 3, time.Second,
 			func(_ context.Context, ms []*host.Message[[]byte]) []error {
@@ -181,7 +189,7 @@ func TestBatchForwardsEachAckedMessage(t *testing.T) {
 
 func TestInvalidBatchHandlersFailStartup(t *testing.T) {
 	handle := func(context.Context, []*host.Message[[]byte]) []error { return nil }
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.HandleBatch(in.Subscription("none"), 0, time.Second, handle)
 	host.HandleBatch(in.Subscription("many"), 100_001, time.Second, handle)
@@ -220,7 +228,7 @@ func TestBatchKeepsGatheringUnderARateLimit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const backlog = 600
 				in := rig.NewQueues()
-				s := rig.NewService(host.WithJournal(memjournal.New().Open("a", nil)))
+				s := rig.NewService(t, host.WithJournal(memjournal.New().Open("a", nil)))
 				sizes := make(chan int, backlog)
 				orders := rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(c.window, 0))
 				host.HandleBatch(orders, 50, c.wait, func(_ context.Context, ms []*rig.RawMessage) []error {

@@ -42,7 +42,7 @@ func TestReplaceHeaders(t *testing.T) {
 			in.Take(core.Message{Name: "in", Payload: []byte("x"), Headers: tt.received}, nil)
 			in.Put("in", "next")
 			in.Replay("in")
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", in).Subscription("in"), func(_ context.Context, m *host.Message[[]byte]) error {
 				if string(m.Value) == "x" {
 					m.ReplaceHeaders(tt.changes...)
@@ -78,7 +78,7 @@ func TestForwardKeepsCarryOnlyWithinATransportThatSetsForwardsCarry(t *testing.T
 				carries <- string(m.Carry)
 				return nil
 			}
-			s := rig.NewService()
+			s := rig.NewService(t)
 			to := rig.Attach(s.Host, "out", out).To("copies")
 			host.Handle(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Acks, host.Forward(to))
 			s.Serve(t)
@@ -96,7 +96,7 @@ func TestOnNotAckedRunsOnceIfTheForwardCannotBeBuilt(t *testing.T) {
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			m.OnNotAcked(func(error) { calls.Add(1) })
 			return nil
-		}, host.Forward(in.To("out.{header:region}"), host.ForwardByTemplate()))
+		}, host.Forward(in.To("out.{header:region}"), host.ForwardByTemplate()), host.MaxAttempts(1))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
 		b.Deliver("orders", hosttest.Text("has no region"))
 		s.Wait()

@@ -22,7 +22,7 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "exit", "2")
 	q.End("orders")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "exit" {
@@ -45,7 +45,7 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 func TestHandlerEndsItsGoroutineFailingFast(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "exit")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		runtime.Goexit()
@@ -79,7 +79,7 @@ func TestDecodingThatPanics(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "2")
 	q.End("orders")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[faultyPayload]) error { return nil },
 		host.OnPanic(host.AsDrop))
@@ -100,7 +100,7 @@ func TestRetryToFuncEndsItsGoroutine(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "2")
 	q.End("orders")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"),
 		func(context.Context, *host.Message[[]byte]) error { return errors.New("not yet") },

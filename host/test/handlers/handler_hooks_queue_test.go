@@ -17,7 +17,7 @@ import (
 func TestSlowHooksHoldUpTheSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		release := make(chan struct{})
 		var calls rig.HookLog
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(64, 0)), outcomeFromPayload,
@@ -43,7 +43,7 @@ func TestSlowHooksHoldUpTheSubscription(t *testing.T) {
 // Health counts both queued and running hook calls.
 func TestHealthCountsHooks(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	release := make(chan struct{})
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), rig.Acks,
 		host.AfterSettle(func(context.Context, host.Settled) { <-release }))

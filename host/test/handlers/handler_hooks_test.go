@@ -38,38 +38,40 @@ func outcomeFromPayload(_ context.Context, m *host.Message[[]byte]) error {
 
 // Hooks run once after each settlement. They do not run for a message that the handler leaves unsettled.
 func TestHooks(t *testing.T) {
-	in := rig.NewQueues()
-	s := rig.NewService()
-	var calls rig.HookLog
-	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "q")),
-		host.AfterSettle(calls.OnSettled), host.OnFinalFailure(calls.OnFailed))
-	s.Serve(t)
-	in.Put("orders", "fine", "retry", "drop", "dead", "leave", "panic")
-	want := []string{
-		"failed dead 1 dead-lettered <nil> q",
-		"failed drop 1 dropped bad ",
-		"failed panic 2 dead-lettered handler panicked: ouch q",
-		"failed retry 2 dead-lettered no q",
-		"settled dead 1 dead-letter dead-lettered <nil>",
-		"settled drop 1 drop dropped bad",
-		"settled fine 1 ack acked <nil>",
-		"settled panic 1 retry retried handler panicked: ouch",
-		"settled panic 2 retry dead-lettered handler panicked: ouch",
-		"settled retry 1 retry retried no",
-		"settled retry 2 retry dead-lettered no",
-	}
-	waittest.Until(t, "all hooks have run", func() bool { return len(calls.All()) >= len(want) })
-	if diff := cmp.Diff(want, calls.All()); diff != "" {
-		t.Errorf("hook calls (-want +got):\n%s", diff)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		in := rig.NewQueues()
+		s := rig.NewService(t)
+		var calls rig.HookLog
+		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "q")),
+			host.AfterSettle(calls.OnSettled), host.OnFinalFailure(calls.OnFailed))
+		s.Serve(t)
+		in.Put("orders", "fine", "retry", "drop", "dead", "leave", "panic")
+		want := []string{ // the backoff turns each retry into a retry-after
+			"failed dead 1 dead-lettered <nil> q",
+			"failed drop 1 dropped bad ",
+			"failed panic 2 dead-lettered handler panicked: ouch q",
+			"failed retry 2 dead-lettered no q",
+			"settled dead 1 dead-letter dead-lettered <nil>",
+			"settled drop 1 drop dropped bad",
+			"settled fine 1 ack acked <nil>",
+			"settled panic 1 retry-after retried handler panicked: ouch",
+			"settled panic 2 retry-after dead-lettered handler panicked: ouch",
+			"settled retry 1 retry-after retried no",
+			"settled retry 2 retry-after dead-lettered no",
+		}
+		waittest.Until(t, "all hooks have run", func() bool { return len(calls.All()) >= len(want) })
+		if diff := cmp.Diff(want, calls.All()); diff != "" {
+			t.Errorf("hook calls (-want +got):\n%s", diff)
+		}
+	})
 }
 
-// OnFinalFailure also runs when a message is rejected instead of dead-lettered. That includes a message
-// that arrives above its attempt limit and never reaches the handler.
+// OnFinalFailure also runs when a lossy subscription rejects a message instead of dead-lettering it. That
+// includes a message that arrives above its attempt limit and never reaches the handler.
 func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 	in := rig.NewQueues()
 	in.Source.Counts = core.CountNative
-	s := rig.NewService()
+	s := rig.NewLossyService()
 	var calls rig.HookLog
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload, host.MaxAttempts(2), host.OnFinalFailure(calls.OnFailed))
 	in.Mu.Lock()
@@ -88,7 +90,7 @@ func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 // A panic or Goexit in a hook is logged, and the hook still runs for later messages.
 func TestHookPanicIsLogged(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var calls rig.HookLog
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
 		host.AfterSettle(func(ctx context.Context, x host.Settled) {
@@ -113,7 +115,7 @@ func TestHookPanicIsLogged(t *testing.T) {
 func TestShutdownWaitsForHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		began, release := make(chan struct{}), make(chan struct{})
 		var calls rig.HookLog
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
@@ -150,7 +152,7 @@ func TestShutdownAbandonsHungHooks(t *testing.T) {
 
 func testShutdownAbandonsHungHooks(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService(host.WithDrainLimit(50 * time.Millisecond))
+	s := rig.NewService(t, host.WithDrainLimit(50*time.Millisecond))
 	began, release := make(chan context.Context, 1), make(chan struct{})
 	t.Cleanup(func() { close(release) })
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
@@ -172,7 +174,7 @@ func testShutdownAbandonsHungHooks(t *testing.T) {
 
 // Passing a hook twice fails startup, and the finding names both source locations.
 func TestHooksGivenTwice(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var calls rig.HookLog
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), outcomeFromPayload,
 		host.AfterSettle(calls.OnSettled), host.AfterSettle(calls.OnSettled),

@@ -20,12 +20,12 @@ func TestRedeliveryOfAGivenUpMessageDoesNotOverwriteALaterOne(t *testing.T) {
 		failure error
 		rules   []host.Rule
 	}{
-		"MaxAttempts": {rig.ErrBroken, []host.Rule{host.MaxAttempts(2)}},
-		"MaxElapsed":  {rig.ErrBroken, []host.Rule{host.MaxElapsed(5 * time.Second), rig.Every(time.Second)}},
-		"SnoozeLimit": {host.Snooze(time.Second, rig.ErrBroken), []host.Rule{host.MaxAttempts(1), host.SnoozeLimit(2, time.Hour)}},
-		"no retries":  {rig.ErrBroken, nil},
-		"DeadLetter":  {host.DeadLetter(rig.ErrBroken), nil},
-		"AsAck":       {rig.ErrBroken, []host.Rule{host.OnError(host.Is(rig.ErrBroken), host.AsAck)}},
+		"MaxAttempts":       {rig.ErrBroken, []host.Rule{host.MaxAttempts(2)}},
+		"MaxElapsed":        {rig.ErrBroken, []host.Rule{host.MaxElapsed(5 * time.Second), rig.Every(time.Second)}},
+		"SnoozeLimit":       {host.Snooze(time.Second, rig.ErrBroken), []host.Rule{host.MaxAttempts(1), host.SnoozeLimit(2, time.Hour)}},
+		"lossy, no retries": {rig.ErrBroken, []host.Rule{host.Lossy()}},
+		"DeadLetter":        {host.DeadLetter(rig.ErrBroken), nil},
+		"AsAck":             {rig.ErrBroken, []host.Rule{host.OnError(host.Is(rig.ErrBroken), host.AsAck)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

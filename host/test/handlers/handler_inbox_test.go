@@ -89,8 +89,8 @@ func TestEndlessInboxWaitIsShownAndStopsNoOtherSubscription(t *testing.T) {
 
 func TestInboxMessageWithoutAnyIDFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", new(rig.Blocker).Failing(rig.AnyCall, nil))))
-		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Inbox(), host.DeadLetterTo(rig.Dest("in", "dead"), host.WithCauses()))
+		q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(memjournal.New().Open("a", new(rig.Blocker).Failing(rig.AnyCall, nil))))
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Inbox(), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead"), host.WithCauses()))
 		s.Serve(t)
 		q.Put("orders", "") // this transport uses the payload as the identity, so an empty message has none
 		synctest.Wait()

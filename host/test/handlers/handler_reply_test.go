@@ -4,6 +4,7 @@ package handlers_test
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,7 +32,7 @@ func ask(payload string, headers ...string) core.Message {
 
 func TestReplies(t *testing.T) {
 	in, out := rig.NewQueues(), rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	asked := rig.Attach(s.Host, "in", in).Subscription("ask")
 	other := rig.Attach(s.Host, "out", out)
 	host.HandleReply(asked, rig.Twice, host.ReplyTo(other.To("answers")))
@@ -62,7 +63,7 @@ func TestRepliesCarry(t *testing.T) {
 	var sent, strayed pluginapi.Outgoing
 	in.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt { sent = m; return nil }
 	out.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt { strayed = m; return nil }
-	s := rig.NewService()
+	s := rig.NewService(t)
 	asked := rig.Attach(s.Host, "in", in).Subscription("ask")
 	host.HandleReply(asked, rig.Twice, host.ReplyTo(rig.Attach(s.Host, "out", out).To("answers")))
 	s.Serve(t)
@@ -79,7 +80,7 @@ func TestRepliesCarry(t *testing.T) {
 
 func TestRequestsWithoutAReplyAddressAreAckedWithOneWarning(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice)
 	s.Serve(t)
 	for range 3 {
@@ -125,7 +126,7 @@ func TestARefusedReplyIsRetriedOnlyIfTheServiceChoseItsAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				in, s := rig.NewQueues(), rig.NewService()
+				in, s := rig.NewQueues(), rig.NewService(t)
 				in.Published, in.Targets = refuseReplies(c.code), c.targets
 				var runs atomic.Int64
 				host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), func(context.Context, *rig.RawMessage) ([]byte, error) {
@@ -133,17 +134,17 @@ func TestARefusedReplyIsRetriedOnlyIfTheServiceChoseItsAddress(t *testing.T) {
 					return nil, nil
 				}, c.rule, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")))
 				s.Serve(t)
-				for range requests {
+				for i := range requests {
 					if c.runs == 1 {
-						in.Take(ask("x", "reply-to", "mine"), nil)
+						in.Take(ask(strconv.Itoa(i), "reply-to", "mine"), nil)
 					} else {
-						in.Take(ask("x"), nil)
+						in.Take(ask(strconv.Itoa(i)), nil)
 					}
 				}
-				time.Sleep(time.Second)
+				time.Sleep(2 * time.Second)
 				synctest.Wait()
 				got := []int{int(runs.Load()), len(in.Took("dead")), len(in.Verdicts("ask")), len(s.Log.Lines("L-REPLY", "reply=mine"))}
-				want := []int{c.runs * requests, c.dead * requests, c.runs * requests, c.runs * requests}
+				want := []int{c.runs * requests, c.dead * requests, requests, c.runs * requests}
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("runs, dead letters, verdicts and log lines (-want +got):\n%s", diff)
 				}
@@ -160,13 +161,13 @@ func TestTheOutboxDropsAMissingReplyAndParksAForbiddenOne(t *testing.T) {
 		in, db := rig.NewQueues(), memjournal.New()
 		var code atomic.Uint32
 		in.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt { return refuseReplies(core.FaultCode(code.Load()))(m) }
-		s := rig.NewService(host.WithJournal(db.Open("a", nil)))
+		s := rig.NewService(t, host.WithJournal(db.Open("a", nil)))
 		host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice,
 			host.Inbox(), host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")), host.ReplyTo(rig.Dest("in", "answers")))
 		s.Serve(t)
 		expect := func(when string, wantParked, wantDropped int) {
 			t.Helper()
-			time.Sleep(time.Hour)
+			time.Sleep(2 * time.Minute) // a parked message is tried every few seconds
 			synctest.Wait()
 			waiting, parked := rig.Outbox{T: t, DB: db}.State()
 			dropped := s.Log.Lines("L-REPLY", "reply dropped")
@@ -207,23 +208,25 @@ func TestRepliesThatFail(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := rig.NewQueues()
-			if c.prepare != nil {
-				c.prepare(in)
-			}
-			s := rig.NewService()
-			host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), c.handle,
-				host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")))
-			s.Serve(t)
-			in.Take(ask(`{"n":1}`, "reply-to", "mine"), nil)
-			waittest.Until(t, "it is a dead letter", func() bool { return len(in.Took("dead")) == 1 })
-			lines := s.Log.Lines("level=WARN", "code=L-REPLY", c.wantLog, "subscription=ask", "reply=mine")
-			if len(lines) != 2 {
-				t.Errorf("got %d lines L-REPLY with %q, want 2", len(lines), c.wantLog)
-			}
-			if got := len(in.Took("ask")); got != 2 {
-				t.Errorf("the request's queue got %d messages, want the request and one copy", got)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				in := rig.NewQueues()
+				if c.prepare != nil {
+					c.prepare(in)
+				}
+				s := rig.NewService(t)
+				host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), c.handle,
+					host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "dead")))
+				s.Serve(t)
+				in.Take(ask(`{"n":1}`, "reply-to", "mine"), nil)
+				waittest.Until(t, "it is a dead letter", func() bool { return len(in.Took("dead")) == 1 })
+				lines := s.Log.Lines("level=WARN", "code=L-REPLY", c.wantLog, "subscription=ask", "reply=mine")
+				if len(lines) != 2 {
+					t.Errorf("got %d lines L-REPLY with %q, want 2", len(lines), c.wantLog)
+				}
+				if got := len(in.Took("ask")); got != 1 {
+					t.Errorf("the request's queue got %d messages, want no copy: the retry is local", got)
+				}
+			})
 		})
 	}
 }
@@ -235,7 +238,7 @@ func (explosive) MarshalJSON() ([]byte, error) { panic("boom") }
 
 func TestReplyAndForwardAreBothPublished(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice, host.Forward(rig.Dest("", "archive")))
 	s.Serve(t)
 	in.Take(ask(`{"n":1}`, "reply-to", "mine"), nil)
@@ -247,7 +250,7 @@ func TestReplyAndForwardAreBothPublished(t *testing.T) {
 
 func TestReplyOnSendsRepliesOverAnotherEndpoint(t *testing.T) {
 	rpc, again := rig.NewQueues(), rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.HandleReply(rig.Attach(s.Host, "again", again).Subscription("ask"), rig.Twice, host.ReplyOn(rig.Attach(s.Host, "rpc", rpc)))
 	s.Serve(t)
 	again.Take(ask(`{"n":1}`, "reply-to", "mine", "correlation-id", "c-1"), nil)
@@ -258,10 +261,10 @@ func TestReplyOnSendsRepliesOverAnotherEndpoint(t *testing.T) {
 }
 
 func TestInvalidReplyOnFailsStartup(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.HandleReply(in.Subscription("nil"), rig.Twice, host.ReplyOn(nil))
-	host.HandleReply(in.Subscription("strange"), rig.Twice, host.ReplyOn(rig.Attach(rig.NewService().Host, "far", rig.NewQueues())))
+	host.HandleReply(in.Subscription("strange"), rig.Twice, host.ReplyOn(rig.Attach(rig.NewService(t).Host, "far", rig.NewQueues())))
 	host.Handle(in.Subscription("ask"), rig.Acks, host.ReplyOn(in))
 	e := rig.StartError(t, s)
 	if len(e.Findings) != 3 {
@@ -275,7 +278,7 @@ func TestInvalidReplyOnFailsStartup(t *testing.T) {
 }
 
 func TestReplyToOnAHandlerWithoutRepliesFailsStartup(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("ask"), rig.Acks, host.ReplyTo(rig.Dest("", "answers")))
 	e := rig.StartError(t, s)
 	if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Message, "does not reply") || len(e.Findings[0].Places) != 2 {

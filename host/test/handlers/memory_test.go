@@ -62,9 +62,15 @@ func (h *slowHandler) String() string {
 	return fmt.Sprintf("%d handled, %d at once", h.handled, h.most)
 }
 
-func newTightRig(t *testing.T, source core.Capabilities, journaled bool) *rig.Local {
-	r := rig.NewLocal(t, source, journaled)
+func newTightRig(t *testing.T, source core.Capabilities) *rig.Local {
+	r := rig.NewLocal(t, source, true)
 	r.Opts = []host.Option{host.WithMemoryBudget(tightBudget)}
+	return r
+}
+
+func newTightRigWithoutJournal(t *testing.T, source core.Capabilities) *rig.Local {
+	r := rig.NewLocalWithoutJournal(t, source)
+	r.Opts = append(r.Opts, host.WithMemoryBudget(tightBudget))
 	return r
 }
 
@@ -83,7 +89,7 @@ func TestMemoryBudgetLowersOnlyWindowsThatCanSafelyShrink(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, h := newTightRig(t, c.source, false), new(slowHandler)
+				r, h := newTightRig(t, c.source), new(slowHandler)
 				r.Window = []host.SubscriptionOption{c.window}
 				host.Handle(r.Declare(), h.handle, host.Workers(8), host.LocalRetries())
 				tables, err := r.Explain(t.Context())
@@ -105,7 +111,7 @@ func TestMemoryBudgetLowersOnlyWindowsThatCanSafelyShrink(t *testing.T) {
 
 func TestBusySubscriptionGetsTheMemoryOfIdleOnesAndIsReportedAsHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, h := newTightRig(t, hosttest.Queue(), false), new(slowHandler)
+		r, h := newTightRig(t, hosttest.Queue()), new(slowHandler)
 		host.Handle(r.Declare(), h.handle, host.Workers(8))
 		for i := range 10 {
 			host.Handle(r.In.Subscription(fmt.Sprint("idle", i)), rig.Acks)
@@ -123,19 +129,20 @@ func TestWaitingMessagesLeaveMemoryForOthers(t *testing.T) {
 	snooze := func(context.Context, *rig.RawMessage) error { return host.Snooze(time.Hour, nil) }
 	retry := func(context.Context, *rig.RawMessage) error { return host.RetryAfter(time.Hour, nil) }
 	for name, c := range map[string]struct {
+		newRig func(*testing.T, core.Capabilities) *rig.Local
 		wait   host.Handler[[]byte]
 		rules  []host.Rule
 		within time.Duration
 	}{
-		"snoozed":           {wait: snooze},
-		"behind their key":  {wait: snooze, rules: []host.Rule{host.ByKey(), host.KeepOrder()}},
-		"retried in memory": {wait: retry, rules: []host.Rule{host.LocalRetries()}},
-		"hung":              {wait: hang, within: 125 * time.Second},
-		"behind a hung one": {wait: hang, rules: []host.Rule{host.ByKey(), host.KeepOrder()}, within: 61 * time.Second},
+		"snoozed":           {newRig: newTightRig, wait: snooze},
+		"behind their key":  {newRig: newTightRigWithoutJournal, wait: snooze, rules: []host.Rule{host.ByKey(), host.KeepOrder()}},
+		"retried in memory": {newRig: newTightRigWithoutJournal, wait: retry, rules: []host.Rule{host.LocalRetries()}},
+		"hung":              {newRig: newTightRig, wait: hang, within: 125 * time.Second},
+		"behind a hung one": {newRig: newTightRig, wait: hang, rules: []host.Rule{host.ByKey(), host.KeepOrder()}, within: 61 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newTightRig(t, rig.AcksOnly(), false)
+				r := c.newRig(t, rig.AcksOnly())
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 					if textOf(m) == "waits" {
 						return c.wait(ctx, m)
@@ -192,6 +199,7 @@ func TestHungHandlersOfManySubscriptionsExceedTheBudgetOnlySlowly(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), false)
 		r.Opts = []host.Option{host.WithMemoryBudget(roomForSeven)}
+		r.Wrap = memjournal.New().Open("a", nil).Alone()
 		host.Handle(r.Declare(), hang, host.Workers(16))
 		others := []string{"a", "b", "c"}
 		for _, name := range others {
@@ -228,7 +236,7 @@ func TestHungRetriesExceedTheBudgetOnlySlowlyEvenIfTheWindowIsExempt(t *testing.
 
 func TestMessagesThatNoWorkerCanStartExceedTheBudgetOnlySlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newTightRig(t, rig.AcksOnly(), false)
+		r := newTightRig(t, rig.AcksOnly())
 		r.Window = []host.SubscriptionOption{host.Window(16, 0)}
 		r.Start(hang, host.Workers(1))
 		r.Send(slices.Repeat([]string{huge("x")}, 10)...)
@@ -238,8 +246,8 @@ func TestMessagesThatNoWorkerCanStartExceedTheBudgetOnlySlowly(t *testing.T) {
 }
 
 func TestMessagesForAFailingDestinationLeaveMemoryForOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newTightRig(t, hosttest.Queue(), false)
+	rig.WithAndWithoutJournal(t, hosttest.Queue(), func(t *testing.T, r *rig.Local) {
+		r.Opts = append(r.Opts, host.WithMemoryBudget(tightBudget))
 		orders := r.Declare()
 		next := host.To[[]byte](r.Host, r.In.To("next"))
 		host.Handle(orders, func(_ context.Context, m *rig.RawMessage) error {
@@ -251,14 +259,18 @@ func TestMessagesForAFailingDestinationLeaveMemoryForOthers(t *testing.T) {
 		r.Serve(t)
 		r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 		r.Send(large("waits"), large("waits"), large("waits"), large("other"))
-		r.After(10 * time.Second)
-		r.Expect("1", r.Acked())
+		wait, acks := 10*time.Second, "1"
+		if r.Store != nil {
+			wait, acks = 70*time.Second, "4" // the journal takes over the waiting messages after a minute
+		}
+		r.After(wait)
+		r.Expect(acks, r.Acked())
 	})
 }
 
 func TestRefusedDeadLettersLeaveMemoryForOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newTightRig(t, hosttest.Queue(), false)
+	rig.WithAndWithoutJournal(t, hosttest.Queue(), func(t *testing.T, r *rig.Local) {
+		r.Opts = append(r.Opts, host.WithMemoryBudget(tightBudget))
 		host.Handle(r.Declare(), func(_ context.Context, m *rig.RawMessage) error {
 			if textOf(m) == "fails" {
 				return errors.New("unknown order")
@@ -283,7 +295,7 @@ func TestMemoryBudgetLimitsRetriesThatFallDueTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, h := newTightRig(t, c.source, false), new(slowHandler)
+				r, h := newTightRig(t, c.source), new(slowHandler)
 				r.Wrap = memjournal.New().Open("a", nil).Alone()
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 					if m.Attempt() == 1 {
@@ -301,7 +313,7 @@ func TestMemoryBudgetLimitsRetriesThatFallDueTogether(t *testing.T) {
 
 func TestMemoryBudgetLimitsAReplayWhoseFirstLettersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, h := newTightRig(t, rig.AcksOnly(), true), new(slowHandler)
+		r, h := newTightRig(t, rig.AcksOnly()), new(slowHandler)
 		var letters []dlq.Letter
 		for _, text := range []string{"retried", "retried", "snoozed", "snoozed", "a", "b", "c", "d"} {
 			m := core.Message{Payload: []byte(large(text))}

@@ -15,7 +15,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
-	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // givesUp returns middleware that drops the message after a timeout, without waiting for next to return.
@@ -68,6 +67,7 @@ func TestLateOrConcurrentCallOfNextFails(t *testing.T) {
 	begun := make(chan struct{}, 9)
 	var runs int
 	onBroker(t, func(_ *host.Host, in *host.Endpoint) {
+		in.Defaults(oneAttempt...)
 		host.Handle(in.Subscription("late"), func(context.Context, *host.Message[[]byte]) error { runs++; return nil },
 			host.Middleware(func(next host.Next) host.Next {
 				return func(ctx context.Context, m host.Incoming) error {
@@ -101,7 +101,7 @@ func TestLateOrConcurrentCallOfNextFails(t *testing.T) {
 				t.Errorf("got %v, want a refusal", err)
 			}
 		}
-		if got := fmt.Sprint(runs, b.Verdicts("late"), b.Verdicts("busy")); got != "2 [1 ack 2 ack] [3 ack]" {
+		if got := fmt.Sprint(runs, b.Verdicts("late"), b.Verdicts("busy"), b.Published("dead")); got != "2 [1 ack 2 ack] [3 ack] []" {
 			t.Errorf("got %s", got)
 		}
 	})
@@ -170,7 +170,7 @@ func TestPublishMiddlewareThatGivesUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				results := make(chan error, 1)
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+				h := newHost(t, b)
 				in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 				host.Handle(in.Subscription("orders"), rig.Acks)
 				p := host.To[[]byte](h, in.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {

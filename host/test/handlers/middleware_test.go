@@ -37,7 +37,7 @@ type ctxKey string
 // adds reach the handler.
 func TestMiddleware(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var calls rig.HookLog
 	look := func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
@@ -127,7 +127,7 @@ func TestMiddlewareDecides(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := rig.NewQueues()
-			s := rig.NewService()
+			s := rig.NewService(t)
 			e := rig.Attach(s.Host, "in", in)
 			host.Handle(e.Subscription("orders"), rig.Acks, host.MaxAttempts(1), host.DeadLetterTo(e.To("q")), host.OnPanic(host.AsAck),
 				host.Middleware(func(next host.Next) host.Next {
@@ -154,7 +154,7 @@ func TestMiddlewareDecides(t *testing.T) {
 // Middleware also runs on a subscription that only forwards.
 func TestMiddlewareWithoutHandler(t *testing.T) {
 	in := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var calls rig.HookLog
 	host.Handle[[]byte](rig.Attach(s.Host, "in", in).Subscription("orders"), nil, host.Forward(rig.Dest("", "out")), host.Middleware(logCalls(&calls, "one")))
 	s.Serve(t)
@@ -177,7 +177,7 @@ func TestInvalidMiddlewareFailsStartup(t *testing.T) {
 		"given twice":       {[]host.Rule{host.Middleware(same), host.Middleware(same)}, "given twice"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, c.rules...)
 			e := rig.StartError(t, s)
 			if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Message, c.message) || len(e.Findings[0].Places) == 0 {
@@ -186,7 +186,7 @@ func TestInvalidMiddlewareFailsStartup(t *testing.T) {
 		})
 	}
 	t.Run("with batches", func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.HandleBatch(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), 10, time.Second,
 			func(context.Context, []*host.Message[[]byte]) []error { return nil }, host.Middleware(same))
 		e := rig.StartError(t, s)

@@ -113,7 +113,7 @@ func (c *nothing) Unmarshal([]byte, any) error { return nil }
 
 func TestRunUntilSignalIgnoresANilSignal(t *testing.T) {
 	b := hosttest.NewBroker()
-	h := host.New(b.Replace(), hosttest.Logger(t))
+	h := rig.NewService(t, b.Replace()).Host
 	host.Handle(h.Endpoint("in", host.Plugin{Name: "queues"}, nil).Subscription("orders"), rig.Acks)
 	b.CatchUp()
 	if err := host.RunUntilSignal(t.Context(), h, nil, os.Interrupt); err != nil {
@@ -154,6 +154,7 @@ func TestPublishWithAndNextRejectAMessageThatIsNotBeingHandled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var errs [2]error
 			onBroker(t, func(h *host.Host, in *host.Endpoint) {
+				in.Defaults(oneAttempt...)
 				p := host.To[string](h, in.To("out"))
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					errs[0] = p.PublishWith(other, "x")
@@ -167,7 +168,7 @@ func TestPublishWithAndNextRejectAMessageThatIsNotBeingHandled(t *testing.T) {
 			}, func(b *hosttest.Broker, s *hosttest.Service) {
 				b.Deliver("orders", hosttest.Text("x"))
 				s.Wait()
-				if got := fmt.Sprint(b.Verdicts("orders")); got != "[1 ack]" {
+				if got := fmt.Sprint(b.Verdicts("orders"), b.Published("dead")); got != "[1 ack] []" {
 					t.Errorf("got %s", got)
 				}
 				if errs[0] == nil || !strings.Contains(errs[0].Error(), "not being handled") {
@@ -188,14 +189,14 @@ func TestTracerWithoutSpans(t *testing.T) {
 		host.Handle(in.Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			_, err := p.Publish(ctx, "x")
 			return err
-		}, host.MaxAttempts(1))
+		}, oneAttempt...)
 		host.HandleBatch(in.Subscription("batches"), 1, time.Second,
-			func(ctx context.Context, _ []*host.Message[[]byte]) []error { return []error{ctx.Err()} }, host.MaxAttempts(1))
+			func(ctx context.Context, _ []*host.Message[[]byte]) []error { return []error{ctx.Err()} }, oneAttempt...)
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
 		b.Deliver("batches", hosttest.Text("x"))
 		b.Deliver("orders", hosttest.Text("x")) // deliver this last, or its handler's publish could take message number 2
 		s.Wait()
-		if got := fmt.Sprint(b.Verdicts("batches"), b.Verdicts("orders"), len(b.Published("out"))); got != "[1 ack] [2 ack] 1" {
+		if got := fmt.Sprint(b.Verdicts("batches"), b.Verdicts("orders"), len(b.Published("out")), b.Published("dead")); got != "[1 ack] [2 ack] 1 []" {
 			t.Errorf("got %s", got)
 		}
 	}, host.WithTracer(spanless{}))
@@ -227,6 +228,7 @@ func TestPanicsAndOutcomes(t *testing.T) {
 	})
 	panics := func(context.Context, *host.Message[[]byte]) error { panic(host.Drop(errors.New("x"))) }
 	onBroker(t, func(_ *host.Host, in *host.Endpoint) {
+		in.Defaults(oneAttempt...)
 		host.Handle(in.Subscription("a"), panics, host.OnPanic(host.AsAck))
 		host.Handle(in.Subscription("b"), panics, host.OnPanic(host.AsAck), recovers)
 		host.Handle(in.Subscription("c"), func(context.Context, *host.Message[[]byte]) error {
@@ -234,7 +236,7 @@ func TestPanicsAndOutcomes(t *testing.T) {
 		}, host.OnPanic(host.AsAck))
 		host.Handle(in.Subscription("d"), func(context.Context, *host.Message[[]byte]) error {
 			return (*host.PanicError)(nil)
-		}, host.OnPanic(host.AsAck), host.MaxAttempts(1))
+		}, host.OnPanic(host.AsAck))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
 		var got []string
 		for _, sub := range []string{"a", "b", "c", "d"} {
@@ -242,7 +244,7 @@ func TestPanicsAndOutcomes(t *testing.T) {
 			s.Wait()
 			got = append(got, fmt.Sprint(b.Verdicts(sub)))
 		}
-		if got := strings.Join(got, " "); got != "[1 ack] [2 ack] [3 reject] [4 ack]" {
+		if got := fmt.Sprint(got, b.Published("dead")); got != "[[1 ack] [2 ack] [3 reject] [4 ack]] []" {
 			t.Errorf("got %s", got)
 		}
 	})
@@ -308,7 +310,7 @@ func TestLoopCausedByADefaultSuggestsNoDefaults(t *testing.T) {
 }
 
 func TestNeverRetryOutcomeIsLoggedByName(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	q := rig.NewQueues()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		return os.ErrNotExist

@@ -147,7 +147,7 @@ func TestRoutingMistakesFailStartup(t *testing.T) {
 			host.Handle(e.Subscription("a"), rig.Acks)
 		},
 	} {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		declare(rig.Attach(s.Host, "in", rig.NewQueues()))
 		if got := rig.StartError(t, s).Error(); !strings.Contains(got, want) || !strings.Contains(got, "router_test.go") {
 			t.Errorf("got %q, want %q and its source line", got, want)
@@ -158,7 +158,7 @@ func TestRoutingMistakesFailStartup(t *testing.T) {
 func TestTombstoneNeedsAllowNull(t *testing.T) {
 	null := hosttest.Text("").With(core.NullHeader, "true")
 	single := func(r *rig.Local, rules ...host.Rule) {
-		host.Handle(r.Declare(), rig.Recorded[*rig.OrderPlaced](r), append(rules, host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))...)
+		host.Handle(r.Declare(), rig.Recorded[*rig.OrderPlaced](r), rules...)
 	}
 	routed := func(r *rig.Local, rules ...host.Rule) {
 		orders := r.RouteOrders(rules...)

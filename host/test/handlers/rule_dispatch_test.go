@@ -23,7 +23,7 @@ func TestInvalidDispatchRulesFailStartup(t *testing.T) {
 		"no worker":                {[]host.Rule{host.Workers(0)}, []string{"orders: Workers"}},
 		"too many workers":         {[]host.Rule{host.Workers(10_001)}, []string{"orders: Workers"}},
 		"workers twice":            {[]host.Rule{host.Workers(2), host.Workers(2)}, []string{"orders: Workers"}},
-		"two keys":                 {[]host.Rule{host.Workers(2), host.ByKey(), host.ByKeyFunc(key)}, []string{"orders: ByKey"}},
+		"two keys":                 {[]host.Rule{host.Workers(2), host.AllowReordering(), host.ByKey(), host.ByKeyFunc(key)}, []string{"orders: ByKey"}},
 		"a key without a function": {[]host.Rule{host.Workers(2), host.ByKeyFunc(nil)}, []string{"orders: ByKeyFunc"}},
 		"no rate":                  {[]host.Rule{host.RateLimit(0, 1)}, []string{"orders: RateLimit"}},
 		"a NaN rate":               {[]host.Rule{host.RateLimit(math.NaN(), 1)}, []string{"orders: RateLimit"}},
@@ -43,7 +43,7 @@ func TestInvalidDispatchRulesFailStartup(t *testing.T) {
 		"probes below 0":           {[]host.Rule{host.CircuitBreaker(host.Circuit{Probes: -1})}, []string{"orders: CircuitBreaker"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, c.rules...)
 			e := rig.StartError(t, s)
 			if diff := cmp.Diff(c.want, rig.FindingOptions(e)); diff != "" {
@@ -55,8 +55,8 @@ func TestInvalidDispatchRulesFailStartup(t *testing.T) {
 
 // ByKey has no effect with a single worker, so startup logs a warning and continues.
 func TestKeysWithoutWorkers(t *testing.T) {
-	s := rig.NewService()
-	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.ByKey())
+	s := rig.NewService(t)
+	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.ByKey(), host.AllowReordering())
 	s.Serve(t)
 	if got := s.Log.Lines("code=L-CHECK", "option=ByKey", "Workers"); len(got) != 1 {
 		t.Errorf("got %d log lines, want one", len(got))

@@ -23,7 +23,7 @@ func TestInboxIsRefusedWhereItCannotWork(t *testing.T) {
 		"invalid InboxIsolation":      func(e *host.Endpoint) { batch(e.Subscription("a"), host.Inbox(host.InboxIsolation("snapshot"))) },
 		"cannot be used with batches": func(e *host.Endpoint) { batch(e.Subscription("a"), host.Inbox(), host.ByKey(), host.KeepOrder()) },
 	} {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		register(rig.Attach(s.Host, "in", rig.NewQueues()))
 		if err := rig.StartError(t, s); !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -46,7 +46,7 @@ func TestSubscriptionsTakeTurnsUnderASharedRateLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q, s := rig.NewQueues(), rig.NewService(host.WithJournal(open(t)))
+				q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(open(t)))
 				in, mail := rig.Attach(s.Host, "in", q), host.SharedRateLimit("mail", 4, 1)
 				receipts := countBacklog(q, in, "receipts", mail)
 				offers := countBacklog(q, in, "offers", mail, host.Workers(16))
@@ -67,7 +67,7 @@ func TestOnlyLimitedSubscriptionsWaitForTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down rig.Blocker
 		j := memjournal.New().Open("a", down.Failing(memjournal.CallTakeTokens, rig.ErrStuck))
-		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(j))
+		q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(j))
 		in := rig.Attach(s.Host, "in", q)
 		limited := countBacklog(q, in, "receipts", host.SharedRateLimit("mail", 4, 1))
 		other := countBacklog(q, in, "orders", host.RateLimit(4, 1))
@@ -94,7 +94,7 @@ func TestShutdownWithoutTheDatabaseHandlesWhatWouldBeLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down rig.Blocker
 		j := memjournal.New().Open("a", down.Failing(memjournal.CallTakeTokens, rig.ErrStuck))
-		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(j))
+		q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(j))
 		q.Source = core.Capabilities{}
 		var delivered atomic.Int64
 		q.Delivered = func(core.Message) { delivered.Add(1) }
@@ -109,7 +109,7 @@ func TestShutdownWithoutTheDatabaseHandlesWhatWouldBeLost(t *testing.T) {
 
 func TestSharedRateLimitNeedsTheSameValuesEverywhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", rig.NewQueues())
 		host.Handle(in.Subscription("receipts"), rig.Acks, host.SharedRateLimit("mail", 4, 1))
 		host.Handle(in.Subscription("offers"), rig.Acks, host.SharedRateLimit("mail", 5, 1))
@@ -122,7 +122,7 @@ func TestSharedRateLimitNeedsTheSameValuesEverywhere(t *testing.T) {
 
 func TestHealthHasTheRateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", rig.NewQueues())
 		host.Handle(in.Subscription("receipts"), rig.Acks, host.SharedRateLimit("mail", 400, 5), host.RateLimit(0.5, 2))
 		host.Handle(in.Subscription("orders"), rig.Acks)
@@ -141,7 +141,7 @@ func TestHealthHasTheRateLimits(t *testing.T) {
 
 func TestSharedRateLimitWithoutAJournalWarns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewServiceWithoutJournal(host.WithDefaults(oneAttempt...))
 		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("receipts"), rig.Acks, host.SharedRateLimit("mail", 4, 1))
 		s.Serve(t)
 		if got := s.Log.Lines("level=WARN", "covers only this process"); len(got) != 1 {
@@ -152,7 +152,7 @@ func TestSharedRateLimitWithoutAJournalWarns(t *testing.T) {
 
 func TestAckDeadlineWarningCountsTheSubscriptionsOfALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", nil)))
+		q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(memjournal.New().Open("a", nil)))
 		q.Source = hosttest.Lease()
 		in := rig.Attach(s.Host, "in", q)
 		for _, name := range []string{"receipts", "offers"} {

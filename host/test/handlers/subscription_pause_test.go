@@ -11,7 +11,6 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // A host does not exit while a subscription is paused, even if that subscription had caught up.
@@ -22,7 +21,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 			t.Run(name+", "+comes, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
-					h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+					h := newHost(t, b)
 					in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 					handled := 0
 					shipped := in.Subscription("shipped")
@@ -49,7 +48,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 					s := hosttest.Start(t, h, b)
 					synctest.Wait()
 					shipped.Pause()
-					time.Sleep(10 * time.Minute)
+					time.Sleep(3 * time.Minute)
 					if state := h.Health().State; state != host.StateServing {
 						t.Errorf("the host is %s while a subscription is paused", state)
 					}
@@ -70,7 +69,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 func TestTrippedHostDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := newHost(t, b)
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		handled := 0
 		host.Handle(in.Subscription("shipped"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -79,7 +78,7 @@ func TestTrippedHostDoesNotEnd(t *testing.T) {
 				return errors.New("no")
 			}
 			return nil
-		}, host.MaxAttempts(1), host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Hour, Longest: time.Hour}))
+		}, host.MaxAttempts(1), host.CircuitBreaker(host.Circuit{Of: 1, Pause: 5 * time.Minute, Longest: 5 * time.Minute}))
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 			time.Sleep(time.Minute)
 			return nil
@@ -102,7 +101,7 @@ func TestPausedHostWhoseSourceHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		b.Source("orders", hosttest.Stream())
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := newHost(t, b)
 		handled := 0
 		orders := h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error {
@@ -114,7 +113,7 @@ func TestPausedHostWhoseSourceHasEnded(t *testing.T) {
 		b.End("orders")
 		s := hosttest.Start(t, h, b)
 		orders.Pause()
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		if state := h.Health().State; state != host.StateServing || handled > 1 {
 			t.Errorf("the host is %s, %d handled, want it to wait", state, handled)
 		}

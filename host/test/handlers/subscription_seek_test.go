@@ -61,7 +61,7 @@ func (c *tally) order() []string {
 func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	const n = 1000
 	b := rig.NewProcesses(t)
-	s := b.Service()
+	s := b.Service(t)
 	in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	orders := in.Subscription("orders")
 	var handled tally
@@ -110,13 +110,13 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 		"earliest":  {func([]byte) host.Position { return host.Earliest() }, []string{"1", "2", "3", "4", "new"}},
 		"latest":    {func([]byte) host.Position { return host.Latest() }, []string{"new"}},
 		"position":  {host.AtPosition, []string{"3", "4", "new"}},
-		"time":      {func([]byte) host.Position { return host.PublishedAfter(time.Now().Add(-90 * time.Minute)) }, []string{"3", "4", "new"}},
+		"time":      {func([]byte) host.Position { return host.PublishedAfter(time.Now().Add(-15 * time.Second)) }, []string{"3", "4", "new"}},
 		"long past": {func([]byte) host.Position { return host.PublishedAfter(time.Unix(0, 0)) }, []string{"1", "2", "3", "4", "new"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+				h := newHost(t, b)
 				orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 				var handled tally
 				var third []byte
@@ -131,10 +131,10 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 				for i := range 4 {
 					b.Deliver("orders", hosttest.Text(fmt.Sprint(i+1)))
 					if i == 1 {
-						time.Sleep(time.Hour)
+						time.Sleep(10 * time.Second)
 					}
 				}
-				time.Sleep(time.Hour)
+				time.Sleep(10 * time.Second)
 				s.Wait()
 				orders.Pause()
 				_, before := handled.counts()
@@ -156,7 +156,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 func TestSeekFromAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := newHost(t, b)
 		orders := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 		var handled tally
 		host.Handle(orders, func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -179,7 +179,7 @@ func TestSeekFromAHandler(t *testing.T) {
 func TestSeekWhileOthersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := newHost(t, b)
 		shop := h.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil)
 		orders, late := shop.Subscription("orders"), shop.Subscription("late")
 		var batches []int
@@ -191,10 +191,10 @@ func TestSeekWhileOthersWait(t *testing.T) {
 		host.Handle(late, func(_ context.Context, m *host.Message[[]byte]) error {
 			handled.add(m)
 			if m.Attempt() == 1 {
-				return host.RetryAfter(time.Hour, errors.New("not yet"))
+				return host.RetryAfter(time.Minute, errors.New("not yet"))
 			}
 			return nil
-		})
+		}, host.RetryTo(shop.To("late")))
 		s := hosttest.Start(t, h, b)
 		b.Deliver("orders", hosttest.Text("1"), hosttest.Text("2"), hosttest.Text("3"))
 		b.Deliver("late", hosttest.Text("copied"))
@@ -205,13 +205,16 @@ func TestSeekWhileOthersWait(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(2 * time.Minute)
 		s.Wait()
 		if d := cmp.Diff([]int{3}, batches); d != "" {
 			t.Errorf("batches (-want +got):\n%s", d)
 		}
 		if d := cmp.Diff([]string{"copied", "copied"}, handled.order()); d != "" {
-			t.Errorf("copies (-want +got):\n%s", d)
+			t.Errorf("handled (-want +got):\n%s", d)
+		}
+		if got := b.Published("late"); len(got) != 1 {
+			t.Errorf("got the copies %v, want one", got)
 		}
 	})
 }
@@ -220,7 +223,7 @@ func TestSeekWhileOthersWait(t *testing.T) {
 func TestSeekErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		s := rig.NewService(windowtest.Automatic(b), host.StayUp(), host.WithRestartBackoff(10*time.Second, 10*time.Second))
+		s := rig.NewService(t, windowtest.Automatic(b), host.StayUp(), host.WithRestartBackoff(10*time.Second, 10*time.Second))
 		orders := s.Endpoint("shop", host.Plugin{Name: "pulsar"}, nil).Subscription("orders")
 		host.Handle(orders, rig.Acks)
 		fails := func(when string, to host.Position, ctx context.Context, want error, text string) {
@@ -269,7 +272,7 @@ func TestSeekErrors(t *testing.T) {
 		fails("after shutdown", host.Latest(), t.Context(), host.ErrEndpointDown, "")
 	})
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		orders := rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders")
 		host.Handle(orders, rig.Acks)
 		s.Launch(t)
