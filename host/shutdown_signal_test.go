@@ -16,7 +16,7 @@ import (
 )
 
 func TestRunUntilSignalReturnsWhatRunReturns(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	var refused *host.StartError
 	if err := host.RunUntilSignal(t.Context(), s.Host); !errors.As(err, &refused) || len(refused.Findings) != 1 {
 		t.Errorf("got %v, want a *StartError with a finding", err)

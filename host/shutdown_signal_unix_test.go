@@ -55,7 +55,7 @@ func TestFirstSignalShutsDownGracefully(t *testing.T) {
 		t.Run(c.signal.String(), func(t *testing.T) {
 			q := rig.NewQueues()
 			q.Put("orders", "one")
-			s := rig.NewService()
+			s := rig.NewService(t)
 			began, release := make(chan struct{}), make(chan struct{})
 			host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 				close(began)
@@ -80,7 +80,7 @@ func TestFirstSignalShutsDownGracefully(t *testing.T) {
 func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 	stoppedBy := func(want syscall.Signal, sent ...syscall.Signal) {
 		t.Helper()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks)
 		untilSignal(s, t)
 		waittest.Until(t, "the host is ready", s.Ready)
@@ -103,7 +103,7 @@ func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "one")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	began := make(chan struct{})
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 		close(began)
@@ -148,7 +148,7 @@ func TestQuicklyRepeatedSignalDoesNotAbort(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				q.Put("orders", "one")
-				s := rig.NewService()
+				s := rig.NewService(t)
 				release, caught := make(chan struct{}), make(chan os.Signal, 2)
 				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 					select {
@@ -185,7 +185,7 @@ func TestSignalDuringStartup(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 	untilSignal(s, t)
 	waittest.Receive(t, connecting)
@@ -196,7 +196,7 @@ func TestSignalDuringStartup(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	again := rig.NewService()
+	again := rig.NewService(t)
 	host.Handle(rig.Attach(again.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks)
 	var refused *host.StartError
 	if err := host.RunUntilSignal(ctx, again.Host); !errors.As(err, &refused) || !errors.Is(err, context.Canceled) {

@@ -29,7 +29,7 @@ func TestClosingConsoleLimitsTheShutdownToThreeSeconds(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				q.Put("orders", "one")
-				s := rig.NewService(host.WithDrainLimit(c.chosen))
+				s := rig.NewService(t, host.WithDrainLimit(c.chosen))
 				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					time.Sleep(time.Hour)
 					return nil

@@ -23,7 +23,7 @@ import (
 func startWithOptional(t *testing.T, side *rig.Queues) (s *rig.Service, main *rig.Queues) {
 	t.Helper()
 	main = rig.NewQueues()
-	s = rig.NewService(host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Second, time.Second))
+	s = rig.NewService(t, host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Second, time.Second))
 	host.Handle(rig.Attach(s.Host, "main", main).Subscription("orders"), rig.Acks)
 	host.Handle(s.Endpoint("side", host.Plugin{InProcess: side, Optional: true}, nil).Subscription("extras"), rig.Acks)
 	s.Launch(t)
@@ -59,7 +59,7 @@ func TestOptionalEndpointWaitsForItsBrokerWithoutCrashing(t *testing.T) {
 				}
 				return connect(ctx)
 			}
-			s := rig.NewService(host.WithConnectLimit(time.Second))
+			s := rig.NewService(t, host.WithConnectLimit(time.Second))
 			host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), rig.Acks)
 			s.Launch(t)
 			time.Sleep(150 * time.Second)
@@ -87,7 +87,7 @@ func TestOptionalEndpointWhoseLoginIsRefusedLaterBacksOff(t *testing.T) {
 			}
 			return &core.Fault{Code: core.FaultDenied, Message: "wrong password"}
 		}
-		s := rig.NewService(host.WithConnectLimit(time.Second))
+		s := rig.NewService(t, host.WithConnectLimit(time.Second), host.WithJournal(rig.MemoryJournal()))
 		host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), rig.Acks)
 		s.Launch(t)
 		time.Sleep(10 * time.Minute)
@@ -139,7 +139,7 @@ func TestOptionalEndpointCrashesPermanently(t *testing.T) {
 		time.Sleep(time.Second)
 		s.Crash("side")
 		synctest.Wait()
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		lost := "plugin crashed and restarts are disabled: " + crashed(1)
 		s.Is(t, "after the crash", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 			"side(1,0) lost since 1s: "+lost, "side/extras down since 1s: "+lost)
@@ -203,7 +203,7 @@ func TestOptionalSubscriptionFailsPermanently(t *testing.T) {
 				time.Sleep(time.Second)
 				refusal.Store(c.reopens)
 				side.Fail("extras", c.ends)
-				time.Sleep(time.Hour)
+				time.Sleep(5 * time.Minute)
 				s.Is(t, "after the end", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 					"side(1,0) up since 0s", "side/extras down since 1s: "+c.reason)
 				if lines := s.Log.Lines("level=ERROR", "subscription of an optional endpoint is lost"); len(lines) != 1 {

@@ -52,6 +52,9 @@ func TestHandlerThatCannotStartIsReportedAndUsesNoAttempt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rig.WithAndWithoutJournal(t, source, func(t *testing.T, r *rig.Local) {
+				if r.Store != nil {
+					r.Wrap = rig.MemoryJournal()
+				}
 				var up atomic.Bool
 				r.Start(downUntil(&up), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead")))
 				r.Send("a", "b")
@@ -69,16 +72,16 @@ func TestHandlerThatCannotStartIsReportedAndUsesNoAttempt(t *testing.T) {
 	}
 }
 
-func TestOutageNeverCountsTowardTheSnoozeLimit(t *testing.T) {
+func TestOutageWithoutAJournalNeverCountsTowardTheSnoozeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var up atomic.Bool
-		r := rig.NewLocal(t, hosttest.Session(), false)
+		r := rig.NewLocalWithoutJournal(t, hosttest.Session())
 		dropOverflow(r)
 		r.Start(downUntil(&up), host.MaxAttempts(1))
 		r.Send("a")
 		r.After(25 * time.Minute)
 		up.Store(true)
-		r.Expect("1 0", len(r.After(time.Minute)), r.Counts().Counters.Dropped)
+		r.Expect("1 []", len(r.After(time.Minute)), r.Broker.Published("dead"))
 	})
 }
 
@@ -98,7 +101,7 @@ func TestSourceThatDropsOverflowIsReadWhileTheHandlerCannotStart(t *testing.T) {
 			t.Errorf("%d messages are claimed, so a healthy replica could not run them", claimed)
 		}
 		up.Store(true)
-		r.Expect(fmt.Sprint(messages, " 0"), len(r.After(time.Minute)), r.Counts().Counters.Dropped)
+		r.Expect(fmt.Sprint(messages, " []"), len(r.After(time.Minute)), r.DeadLetters())
 	})
 }
 
@@ -162,7 +165,7 @@ func TestShutdownLeavesMessagesUnackedWhileTheHandlerCannotStart(t *testing.T) {
 func TestMessagesKeepTheirOrderWhileTheHandlerCannotStart(t *testing.T) {
 	for name, rules := range map[string][]host.Rule{
 		"one worker": nil,
-		"by key":     {host.Workers(4), host.ByKey()},
+		"by key":     {host.Workers(4), host.ByKey(), host.AllowReordering()},
 		"keep order": {host.Workers(4), host.ByKey(), host.KeepOrder()},
 	} {
 		t.Run(name, func(t *testing.T) {

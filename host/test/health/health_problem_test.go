@@ -46,15 +46,18 @@ func TestFailingHandlerIsAProblemThatSaysWhereItsRetriesWait(t *testing.T) {
 		rules          []host.Rule
 		want, messages string
 	}{
-		"delayed requeue": {source: hosttest.NATS(), journaled: true, want: "wait at the broker"},
-		"local retry":     {source: hosttest.Kafka(), journaled: true, want: "wait in the journal", messages: "retries"},
-		"in place":        {source: rig.AcksOnly(), rules: []host.Rule{host.LocalRetries()}, want: "wait in the service's memory"},
+		"delayed requeue":   {source: hosttest.NATS(), journaled: true, want: "wait at the broker"},
+		"local retry":       {source: hosttest.Kafka(), journaled: true, want: "wait in the journal", messages: "retries"},
+		"without a journal": {source: rig.AcksOnly(), rules: []host.Rule{host.LocalRetries(), host.DeadLetterTo(rig.Dest("in", "dead"))}, want: "wait in the service's memory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var down rig.Blocker
 				down.Store(true)
-				r := rig.NewLocal(t, c.source, c.journaled)
+				r := rig.NewLocal(t, c.source, false)
+				if c.journaled {
+					r.Wrap = rig.MemoryJournal()
+				}
 				r.Start(provider(&down), append(c.rules, host.MaxAttempts(10), rig.Every(30*time.Minute))...)
 				sendMany(r, 40)
 				r.After(29 * time.Minute)
@@ -125,8 +128,7 @@ func TestFailingHandlerExplainsItsBreakerKeysAndFullWindow(t *testing.T) {
 		"window":  {window: []host.SubscriptionOption{host.Window(20, 0)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				r := rig.NewLocal(t, rig.AcksOnly(), false)
+			rig.WithAndWithoutJournal(t, rig.AcksOnly(), func(t *testing.T, r *rig.Local) {
 				r.Window = c.window
 				r.Start(func(context.Context, *rig.RawMessage) error { return errProvider },
 					append(c.rules, host.LocalRetries(), host.MaxAttempts(100), rig.Every(10*time.Second))...)
@@ -330,7 +332,8 @@ func TestAdviceNamesTheLinkOnlyIfPublishesGetNoAnswer(t *testing.T) {
 
 func TestPauseHidesOnlyItsOwnOverdueRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.Kafka(), true)
+		r := rig.NewLocal(t, hosttest.Kafka(), false)
+		r.Wrap = rig.MemoryJournal()
 		rules := []host.Rule{host.LocalRetries(), host.MaxAttempts(2), rig.Every(time.Second)}
 		host.Handle(r.Declare(), rig.FailsAsNamed, rules...)
 		host.Handle(r.In.Subscription("mail"), rig.FailsAsNamed, append(rules, host.RateLimit(0.001, 40))...)
@@ -367,7 +370,7 @@ func TestOutageOfAServerThatIsJournalAndBrokerIsOneProblem(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var down rig.Blocker
 			broker := hosttest.NewBroker()
-			s := rig.NewService(host.WithJournal(memjournal.New().Open("a", down.Failing(memjournal.CallHeartbeat, rig.ErrStuck))))
+			s := rig.NewService(t, host.WithJournal(memjournal.New().Open("a", down.Failing(memjournal.CallHeartbeat, rig.ErrStuck))))
 			host.Handle(s.Endpoint("in", broker.Plugin(hosttest.Queue()), map[string]any{"url": url}).Subscription("orders"), rig.Acks)
 			s.Serve(t)
 			t.Cleanup(down.Heal)
@@ -383,7 +386,7 @@ func TestOutageOfAServerThatIsJournalAndBrokerIsOneProblem(t *testing.T) {
 
 func TestErrorThatQuotesALargePayloadIsLoggedInPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.Queue(), false)
+		r := rig.NewLocal(t, hosttest.Queue(), true)
 		large := strings.Repeat("x", 3<<20)
 		r.Start(func(_ context.Context, m *rig.RawMessage) error {
 			if string(m.Value) == "panic" {

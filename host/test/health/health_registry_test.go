@@ -39,7 +39,7 @@ func (f *flakyRegistry) Encode(ctx context.Context, _, _ string, _ any) ([]byte,
 func newRegistryThatIsDown(r *rig.Local) *flakyRegistry {
 	f := new(flakyRegistry)
 	f.down.Store(true)
-	r.Lossless = true // so that the host accepts other defaults
+	r.Wrap = rig.MemoryJournal()
 	r.Opts = append(r.Opts, host.WithCodec(f), host.WithDefaults(host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead"))))
 	return f
 }

@@ -21,13 +21,12 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
-	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
 func TestDisconnectedBrokerIsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.Queue(), false)
+		r := rig.NewLocal(t, hosttest.Queue(), true)
 		r.Start(rig.Acks)
 		r.Broker.Down()
 		r.ExpectStall(t, "broker in//: endpoint in is disconnected", r.Broker.Up)
@@ -77,14 +76,20 @@ var missingDestination = memory.PublishFault{
 }
 
 func TestFailingDestinationShowsAtOnceAndBecomesAStall(t *testing.T) {
-	for want, handle := range map[string]func(*rig.Outage){
-		"2 messages wait in subscription orders for a publish: no such queue": (*rig.Outage).Forward,
-		"publishes keep failing: no such queue":                               (*rig.Outage).Publish,
+	journaled := func(t *testing.T) *rig.Outage { return rig.NewOutage(t, false) }
+	for name, c := range map[string]struct {
+		service func(*testing.T) *rig.Outage
+		handle  func(*rig.Outage)
+		want    string
+	}{
+		"Forward":                   {journaled, (*rig.Outage).Forward, "publishes keep failing"},
+		"Publish":                   {journaled, (*rig.Outage).Publish, "publishes keep failing"},
+		"Forward without a journal": {rig.NewOutageWithoutJournal, (*rig.Outage).Forward, "2 messages wait in subscription orders for a publish"},
 	} {
-		t.Run(want, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := rig.NewOutage(t, false)
-				handle(o)
+				o := c.service(t)
+				c.handle(o)
 				o.Serve(t)
 				heal := o.Out.FailPublishes("next", missingDestination)
 				o.In.Put("orders", "1", "2")
@@ -92,7 +97,7 @@ func TestFailingDestinationShowsAtOnceAndBecomesAStall(t *testing.T) {
 				if got := o.Health().Endpoints[1].Failing; len(got) != 1 || got[0].Name != "next" || !strings.HasPrefix(got[0].Reason, "no such queue") {
 					t.Errorf("failing destinations: %+v", got)
 				}
-				o.ExpectStall(t, "destination out//next: "+want, func() {
+				o.ExpectStall(t, "destination out//next: "+c.want+": no such queue", func() {
 					if !o.Ready() {
 						t.Error("the host is not ready")
 					}
@@ -105,7 +110,7 @@ func TestFailingDestinationShowsAtOnceAndBecomesAStall(t *testing.T) {
 
 func TestLostConnectionDoesNotEndTheStallOfADestination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rig.NewLocal(t, hosttest.Queue(), false)
+		r := rig.NewLocal(t, hosttest.Queue(), true)
 		r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 		r.Start(rig.Acks, host.Forward(rig.Dest("in", "next")))
 		r.Send("a")
@@ -145,7 +150,7 @@ func TestHandlersThatPublishToACrashedPluginAreAStall(t *testing.T) {
 
 func TestDeadLetterThatWaitsInItsBrokerIsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := rig.NewOutage(t, false)
+		o := rig.NewOutageWithoutJournal(t)
 		in := hosttest.NewBroker()
 		host.Handle(o.Endpoint("delays", in.Plugin(hosttest.DelayQueue()), nil).Subscription("orders"), rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(o.To))
 		host.Handle(o.Orders, rig.Acks)
@@ -158,10 +163,8 @@ func TestDeadLetterThatWaitsInItsBrokerIsAStall(t *testing.T) {
 
 func TestParkedDeadLetterIsOneStallThroughItsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := rig.NewOutage(t, false)
-		o.Service = rig.NewService(host.WithJournal(memjournal.New().Open("a", nil).Alone()))
-		o.To = o.Endpoint("out", host.Plugin{InProcess: o.Gate}, settings.Settings{Address: "in process"}).To("next")
-		host.Handle(rig.Attach(o.Host, "in", o.In).Subscription("orders"), rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(o.To))
+		o := rig.NewOutage(t, false, host.WithJournal(rig.MemoryJournal()))
+		host.Handle(o.Orders, rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(o.To))
 		o.Serve(t)
 		o.Out.FailPublishes("next", missingDestination)
 		o.In.Put("orders", "1")
@@ -174,7 +177,7 @@ func TestParkedDeadLetterIsOneStallThroughItsBackoff(t *testing.T) {
 
 func TestDeadLetterThatCannotBePublishedIsAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := rig.NewOutage(t, false)
+		o := rig.NewOutageWithoutJournal(t)
 		o.In.Source.Ack, o.In.Source.Requeue, o.In.Source.Reject = core.AckCumulative, core.RequeueNone, core.RejectNone
 		heal := o.Out.FailPublishes("next", memory.PublishFault{
 			Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultTooLarge, Message: "2 MB is too much"},
@@ -206,6 +209,7 @@ func TestFrozenBrokerIsAStall(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewFrozenQueues()
+				q.Source.Counts, q.Source.Requeue = core.CountNative, core.RequeueDelayed // so that a retry is a nack
 				s := q.Serve(t, h, host.MaxAttempts(2))
 				q.Acks.Store(true)
 				q.Put("orders", "1")
@@ -333,8 +337,8 @@ func TestReplayerThatKeepsFailingIsAStallOfAReadyHost(t *testing.T) {
 
 func TestDueRetriesThatAreNotClaimedAreAStall(t *testing.T) {
 	for want, rules := range map[string][]host.Rule{
-		"journal in/orders/: local retries are due": {host.LocalRetries()},
-		"journal //: stored retries are due":        nil,
+		"journal in/orders/: local retries are due": nil,
+		"journal //: stored retries are due":        {host.RetryTo(rig.Dest("in", "orders"))},
 	} {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -388,7 +392,7 @@ func TestDeliberateWaitsAreNoStall(t *testing.T) {
 		"circuit breaker":        {rig.Retries, retried(time.Second, host.CircuitBreaker(host.Circuit{Share: 1, Of: 2, Pause: time.Hour, Longest: time.Hour})), false},
 		"rate limit":             {rig.Retries, retried(time.Second, host.RateLimit(0.001, 2)), false},
 		"backoff":                {rig.Retries, retried(time.Hour, host.ByKey(), host.KeepOrder()), false},
-		"backoff of copies":      {rig.Retries, []host.Rule{host.MaxAttempts(9), rig.Every(time.Hour)}, false},
+		"backoff of copies":      {rig.Retries, []host.Rule{host.RetryTo(rig.Dest("in", "orders")), host.MaxAttempts(9), rig.Every(time.Hour)}, false},
 		"long handler":           {sleeps(time.Hour), nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -396,7 +400,11 @@ func TestDeliberateWaitsAreNoStall(t *testing.T) {
 				if r.Store != nil {
 					r.Wrap = memjournal.New().Open("a", nil)
 				}
-				r.Start(c.handler, c.rules...)
+				rules := c.rules
+				if r.Store == nil && name == "backoff of copies" {
+					rules = append(rules, host.Lossy()) // startup otherwise refuses copies that wait in memory
+				}
+				r.Start(c.handler, rules...)
 				r.Send("a1", "a2", "b1")
 				if c.pause {
 					r.Sub.Pause()
@@ -409,7 +417,7 @@ func TestDeliberateWaitsAreNoStall(t *testing.T) {
 
 func TestSlowDestinationIsNoStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, s := rig.NewQueues(), rig.NewService(host.WithPublishLimit(time.Hour))
+		q, s := rig.NewQueues(), rig.NewService(t, host.WithPublishLimit(time.Hour))
 		q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
 			time.Sleep(7 * time.Second)
 			return nil
@@ -432,7 +440,7 @@ func TestLongHandlerIsLoggedOnceWithItsMessageID(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := rig.NewLocal(t, hosttest.Queue(), false)
+				r := rig.NewLocal(t, hosttest.Queue(), true)
 				register(r.Declare())
 				r.Serve(t)
 				r.After(time.Second)

@@ -39,7 +39,7 @@ func TestHealthFromStartupToShutdown(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}
-		s := rig.NewService(host.WithRestartBackoff(10*time.Second, 10*time.Second))
+		s := rig.NewService(t, host.WithRestartBackoff(10*time.Second, 10*time.Second))
 		time.Sleep(time.Second)
 		in := rig.Attach(s.Host, "in", q)
 		release := make(chan struct{})
@@ -79,7 +79,7 @@ func TestHealthFromStartupToShutdown(t *testing.T) {
 }
 
 func TestHealthAfterAFailedStartup(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	q := rig.NewQueues()
 	q.Connected = func(context.Context, []byte) error { return rig.Unavailable("no broker") }
 	in := rig.Attach(s.Host, "in", q)
@@ -89,7 +89,7 @@ func TestHealthAfterAFailedStartup(t *testing.T) {
 	if h.State != host.StateStopped || h.Ready || !strings.Contains(h.Reason, "no broker") {
 		t.Errorf("got %+v, want a stopped host that names the broker's error", h)
 	}
-	refused := rig.NewService()
+	refused := rig.NewService(t)
 	host.Handle(rig.Attach(refused.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.MaxAttempts(0))
 	rig.StartError(t, refused)
 	h = refused.Health()
@@ -104,7 +104,7 @@ func TestHealthOfSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		q := rig.NewQueues()
-		s := rig.NewService(host.StayUp())
+		s := rig.NewService(t, host.StayUp())
 		in := rig.Attach(s.Host, "in", q)
 		for _, name := range []string{"a", "b", "c"} {
 			host.Handle(in.Subscription(name), rig.Acks)
@@ -134,7 +134,7 @@ func TestHealthOfPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		q := rig.NewQueues()
-		s := rig.NewService(host.WithRestartBackoff(time.Second, time.Second))
+		s := rig.NewService(t, host.WithRestartBackoff(time.Second, time.Second))
 		orders := rig.Attach(s.Host, "in", q).Subscription("orders")
 		host.Handle(orders, rig.Acks)
 		orders.Pause()
@@ -160,7 +160,7 @@ func TestHealthOfACircuitBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		q := rig.NewQueues()
-		s := rig.NewService()
+		s := rig.NewService(t)
 		var heals atomic.Bool
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 			if heals.Load() {
@@ -186,7 +186,7 @@ func TestHealthIsJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "1", "2")
-		s := rig.NewService(host.StayUp())
+		s := rig.NewService(t, host.StayUp())
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error { return nil }, host.Forward(in.To("done")))
 		s.Launch(t)
@@ -252,7 +252,7 @@ func TestHealthIsJSON(t *testing.T) {
 // throughout, to check that this is safe at any time.
 func TestHealthOfARealProcess(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(200*time.Millisecond, 200*time.Millisecond))
+	s := b.Service(t, host.WithRestartBackoff(200*time.Millisecond, 200*time.Millisecond))
 	host.Handle(b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
 	over, pace := make(chan struct{}), time.NewTicker(time.Millisecond)
 	defer pace.Stop()
@@ -333,7 +333,7 @@ type reportingConn struct {
 func (c reportingConn) ReportLink(report func(pluginapi.LinkState)) { c.reporter <- report }
 
 func TestHealthHasTheLatestReasonOfAnOutage(t *testing.T) {
-	s, q, reporter := rig.NewService(), rig.NewQueues(), make(chan func(pluginapi.LinkState), 1)
+	s, q, reporter := rig.NewService(t), rig.NewQueues(), make(chan func(pluginapi.LinkState), 1)
 	q.LinkStates = true
 	q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return reportingConn{c, reporter} }
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)

@@ -12,12 +12,12 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-func TestMessageLeftUnackedIsReportedWithTheFix(t *testing.T) {
+func TestLossyMessageLeftUnackedIsReportedWithTheFix(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
 		q.Put("orders", "one")
-		s := rig.ServeOrders(t, q, rig.Retries)
+		s := rig.ServeOrders(t, q, rig.Retries, host.WithDefaults(host.Lossy()))
 		if got := s.Health().Endpoints[0].Subscriptions[0]; got.State != host.SubscriptionOpen || !strings.Contains(got.Reason, "max_attempts") {
 			t.Errorf("health %+v", got)
 		}

@@ -55,7 +55,7 @@ func TestMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &recordingMeter{began: time.Now()}
 		q := rig.NewQueues()
-		s := rig.NewService(host.WithMeter(g), host.WithRestartBackoff(time.Second, time.Second))
+		s := rig.NewService(t, host.WithMeter(g), host.WithRestartBackoff(time.Second, time.Second))
 		in := rig.Attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, in.To("done"))
 		host.Handle(in.Subscription("orders", host.Window(1024, 0)), func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -68,7 +68,8 @@ func TestMeter(t *testing.T) {
 			}
 			_, err := p.Publish(ctx, m.Value)
 			return err
-		}, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")), host.OnPanic(host.AsDrop))
+		}, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")), host.OnPanic(host.AsDrop),
+			host.RetryTo(in.To("orders")), rig.Every(2*time.Second)) // a copy is a publish, so the meter reports it
 		s.Launch(t)
 		synctest.Wait()
 		q.Put("orders", "good", "bad", "panic")
@@ -80,8 +81,8 @@ func TestMeter(t *testing.T) {
 		want := []string{
 			"handled in/orders attempt 1: ack <nil>: waited 0s, took 1s",
 			"handled in/orders attempt 1: drop handler panicked: boom: waited 2s, took 1s",
-			"handled in/orders attempt 1: retry no stock: waited 1s, took 1s",
-			"handled in/orders attempt 2: retry no stock: waited 1s, took 1s",
+			"handled in/orders attempt 1: retry-after no stock: waited 1s, took 1s",
+			"handled in/orders attempt 2: retry-after no stock: waited 0s, took 1s",
 			"in(1) restarting since 10s " + crashed(1),
 			"in(1) up since 0s ",
 			"in(2) stopped since 20s ",
@@ -91,8 +92,8 @@ func TestMeter(t *testing.T) {
 			"published orders@in for retry: confirmed <nil>, 10 bytes, took 0s",
 			"settled in/orders attempt 1: ack <nil>: acked, lost false, took 1s",
 			"settled in/orders attempt 1: drop handler panicked: boom: dropped, lost false, took 3s",
-			"settled in/orders attempt 1: retry no stock: retried, lost false, took 2s",
-			"settled in/orders attempt 2: retry no stock: dead-lettered, lost false, took 2s",
+			"settled in/orders attempt 1: retry-after no stock: retried, lost false, took 2s",
+			"settled in/orders attempt 2: retry-after no stock: dead-lettered, lost false, took 1s",
 		}
 		if d := cmp.Diff(want, g.All()); d != "" {
 			t.Errorf("events (-want +got):\n%s", d)
@@ -106,7 +107,8 @@ func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &recordingMeter{began: time.Now()}
 		q, far := rig.Counting(), rig.NewQueues()
-		s := rig.NewService(host.WithMeter(g), host.WithRestartBackoff(time.Hour, time.Hour))
+		q.Source.Requeue = core.RequeueDelayed // so that retries are nacks, and the broker's count applies
+		s := rig.NewService(t, host.WithMeter(g), host.WithRestartBackoff(time.Hour, time.Hour))
 		in := rig.Attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, rig.Attach(s.Host, "far", far).To("x"))
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[struct{}]) error { return nil }, host.MaxAttempts(2))
@@ -114,7 +116,7 @@ func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 		synctest.Wait()
 		q.Mu.Lock()
 		x := q.Queue("orders")
-		x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("{}")}, Count: 7})
+		x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("{}")}, Count: 999}) // too high for restarts to explain
 		q.Mu.Unlock()
 		q.Put("orders", "no JSON")
 		s.Crash("far")
@@ -130,10 +132,10 @@ func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 			}
 		}
 		want := []string{
-			"handled in/orders attempt 1: drop decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): waited 0s, took 0s",
+			"handled in/orders attempt 1: dead-letter decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): waited 0s, took 0s",
 			"published x@far for application: refused endpoint \"far\" is down, 3 bytes, took 0s",
-			"settled in/orders attempt 1: drop decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): dropped, lost false, took 0s",
-			"settled in/orders attempt 8: over its cap: dropped, lost false, took 0s",
+			"settled in/orders attempt 1: dead-letter decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): dead-lettered, lost false, took 0s",
+			"settled in/orders attempt 1000: over its cap: dead-lettered, lost false, took 0s",
 		}
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("events (-want +got):\n%s", d)
@@ -146,7 +148,7 @@ func TestMeterThatPanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &recordingMeter{began: time.Now(), panics: true}
 		q := rig.NewQueues()
-		s := rig.NewService(host.WithMeter(g))
+		s := rig.NewService(t, host.WithMeter(g))
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), rig.Acks, host.Forward(in.To("done")))
 		s.Launch(t)
@@ -165,7 +167,7 @@ func TestMeterThatPanics(t *testing.T) {
 }
 
 func TestMeterAndTracerRefuseNil(t *testing.T) {
-	s := rig.NewService(host.WithMeter(nil), host.WithTracer(nil))
+	s := rig.NewService(t, host.WithMeter(nil), host.WithTracer(nil))
 	rig.Attach(s.Host, "in", rig.NewQueues())
 	if d := cmp.Diff([]string{": WithMeter", ": WithTracer"}, rig.FindingOptions(rig.StartError(t, s))); d != "" {
 		t.Errorf("findings (-want +got):\n%s", d)

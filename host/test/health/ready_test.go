@@ -54,7 +54,7 @@ func TestWaitReadyFollowsStartupReconnectAndShutdown(t *testing.T) {
 
 func TestWaitReadyReturnsTheStartupOrContextError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.To[[]byte](s.Host, core.Destination{Endpoint: "missing", Name: "out"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

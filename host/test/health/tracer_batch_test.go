@@ -43,7 +43,7 @@ func TestTracerOfBatches(t *testing.T) {
 				var tracer spans
 				g := &recordingMeter{}
 				q := rig.NewQueues()
-				s := rig.NewService(host.WithTracer(&tracer), host.WithMeter(g))
+				s := rig.NewService(t, host.WithTracer(&tracer), host.WithMeter(g))
 				host.HandleBatch(rig.Attach(s.Host, "in", q).Subscription("orders"), c.n, time.Second, c.f, host.MaxAttempts(1))
 				s.Launch(t)
 				synctest.Wait()

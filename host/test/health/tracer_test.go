@@ -43,7 +43,7 @@ func TestTracer(t *testing.T) {
 		tracer.Add("inside %s %s", what, name)
 	}
 	q := rig.NewQueues()
-	s := rig.NewService(host.WithTracer(&tracer), host.WithPublishMiddleware(func(next host.PublishNext) host.PublishNext {
+	s := rig.NewService(t, host.WithTracer(&tracer), host.WithPublishMiddleware(func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
 			inside(ctx, "publishing")
 			return next(ctx, o)
@@ -102,7 +102,7 @@ func TestTracerPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "one")
 	q.End("orders")
-	s := rig.NewService(host.WithTracer(panicking{}))
+	s := rig.NewService(t, host.WithTracer(panicking{}))
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.OnPanic(host.AsDrop))
 	s.Launch(t)
 	if err := s.Result(t); err != nil {

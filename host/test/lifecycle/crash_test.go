@@ -5,6 +5,7 @@ package lifecycle_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,23 +21,27 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// A plugin crash does not cancel a running handler. If the handler then asks for a retry, the host publishes
-// a copy only if the broker will not redeliver the message.
+// A plugin crash does not cancel a running handler. If the handler then asks for a retry, the host retries
+// the message only if the broker will not redeliver it.
 func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
+	retryTo := []host.Rule{host.RetryTo(rig.Dest("in", "orders"))}
 	for name, c := range map[string]struct {
 		unsettled core.Unsettled
+		rules     []host.Rule
 		copies    int
-		left      []string
+		attempts  []uint64 // the fake broker redelivers the first attempt even if it declares that it does not
 	}{
-		"the broker redelivers":         {core.UnsettledOnDisconnect, 0, nil},
-		"the broker does not redeliver": {core.UnsettledLost, 1, nil},
+		"local retry, the broker redelivers":         {core.UnsettledOnDisconnect, nil, 0, []uint64{1, 1}},
+		"local retry, the broker does not redeliver": {core.UnsettledLost, nil, 0, []uint64{1, 1, 2}},
+		"copy, the broker redelivers":                {core.UnsettledOnDisconnect, retryTo, 0, []uint64{1, 1}},
+		"copy, the broker does not redeliver":        {core.UnsettledLost, retryTo, 1, []uint64{1, 1, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				q.Source.Unsettled = c.unsettled
 				q.Put("orders", "one")
-				s := rig.NewService(host.WithRestartBackoff(time.Second, time.Second))
+				s := rig.NewService(t, host.WithRestartBackoff(time.Second, time.Second))
 				in := rig.Attach(s.Host, "in", q)
 				var attempts []uint64
 				crashed := make(chan struct{})
@@ -50,7 +55,7 @@ func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 						return host.Retry(nil)
 					}
 					return nil
-				}, host.MaxAttempts(3))
+				}, c.rules...)
 				s.Launch(t)
 				synctest.Wait()
 				s.Crash("in")
@@ -66,12 +71,11 @@ func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 				if s.Generation("in") != 2 || !s.Ready() {
 					t.Errorf("generation %d, ready %v", s.Generation("in"), s.Ready())
 				}
-				if c.copies == 0 {
-					if diff := cmp.Diff([]uint64{1, 1}, attempts); diff != "" {
-						t.Errorf("attempts (-want +got):\n%s", diff)
-					}
-				}
 				s.ShutDown(t)
+				slices.Sort(attempts)
+				if diff := cmp.Diff(c.attempts, attempts); diff != "" {
+					t.Errorf("attempts (-want +got):\n%s", diff)
+				}
 			})
 		})
 	}
@@ -80,7 +84,7 @@ func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 func TestBreakerEndsTheHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
-		s := rig.NewService(host.WithBreaker(3, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+		s := rig.NewService(t, host.WithBreaker(3, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 		s.Launch(t)
 		for range 3 {
@@ -102,7 +106,7 @@ func TestBreakerEndsTheHost(t *testing.T) {
 func TestOptionalEndpointOnlyTurnsReadinessOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, other := rig.NewQueues(), rig.NewQueues()
-		s := rig.NewService(host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+		s := rig.NewService(t, host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 		host.Handle(rig.Attach(s.Host, "main", other).Subscription("orders"), rig.Acks)
 		host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), rig.Acks)
 		s.Launch(t)
@@ -139,7 +143,7 @@ func TestEndpointThatNeverRestarts(t *testing.T) {
 		q.NeverRestart = true
 		q.Source.Unsettled = core.UnsettledLost
 		q.Put("orders", "one", "two", "three")
-		s := rig.NewService(host.WithDrainLimit(time.Second))
+		s := rig.NewService(t, host.WithDrainLimit(time.Second))
 		n := 0
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			n++
@@ -173,7 +177,7 @@ func TestSubscriptionThatEndsWithAFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
-				s := rig.NewService()
+				s := rig.NewService(t)
 				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("orders"), rig.Acks)
 				s.Launch(t)
@@ -212,7 +216,7 @@ func TestResumeBytesReachTheNextGeneration(t *testing.T) {
 			return nil
 		}
 		q.Reports = []byte("session 7")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 		s.Launch(t)
 		time.Sleep(time.Second)
@@ -232,7 +236,7 @@ func TestSourcesThatEndedAreNotReadAgain(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
 		q.End("orders")
-		s := rig.NewService(host.StayUp())
+		s := rig.NewService(t, host.StayUp())
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 		s.Launch(t)
 		synctest.Wait()
@@ -254,7 +258,7 @@ func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
 		q.End("orders")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		crashed := make(chan struct{})
 		runs := 0
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -280,7 +284,7 @@ func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
 
 func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service()
+	s := b.Service(t)
 	host.Handle(b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
 	s.Serve(t)
 	b.Down()
@@ -297,24 +301,28 @@ func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 
 // A retry copy that falls due while its endpoint is down is published after the plugin restarts.
 func TestWaitingCopiesOutliveThePlugin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := rig.NewQueues()
-		q.Put("orders", "one")
-		s := rig.NewService(host.WithRestartBackoff(5*time.Second, 5*time.Second))
-		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-			if m.Attempt() == 1 {
-				return host.RetryAfter(time.Second, nil)
-			}
-			return nil
+	for name, inMemory := range map[string]bool{"in the journal": false, "lossy, in memory": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := rig.NewQueues()
+				q.Put("orders", "one")
+				restart := host.WithRestartBackoff(5*time.Second, 5*time.Second)
+				s := rig.NewLossyService(restart)
+				if !inMemory {
+					s = rig.NewService(t, restart)
+				}
+				in := rig.Attach(s.Host, "in", q)
+				host.Handle(in.Subscription("orders"), rig.RetryOnceAfter(time.Second), host.RetryTo(in.To("orders")))
+				s.Launch(t)
+				time.Sleep(500 * time.Millisecond)
+				s.Crash("in")
+				time.Sleep(time.Minute)
+				synctest.Wait()
+				if diff := cmp.Diff([]string{"ack one", "ack one"}, q.Verdicts("orders")); diff != "" || len(q.Took("orders")) != 2 {
+					t.Errorf("the queue got %q; verdicts (-want +got):\n%s", q.Texts("orders"), diff)
+				}
+				s.ShutDown(t)
+			})
 		})
-		s.Launch(t)
-		time.Sleep(500 * time.Millisecond)
-		s.Crash("in")
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.Verdicts("orders")); diff != "" {
-			t.Errorf("verdicts (-want +got):\n%s", diff)
-		}
-		s.ShutDown(t)
-	})
+	}
 }

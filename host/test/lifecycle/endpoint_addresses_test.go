@@ -32,7 +32,7 @@ func TestAddressesOfAnEndpoint(t *testing.T) {
 		q.Listens = func() []string {
 			return []string{fmt.Sprintf("tcp://127.0.0.1:%d", 5000+runs.Add(1)), "ipc:///tmp/in"}
 		}
-		s := rig.NewService(host.WithRestartBackoff(10*time.Second, 10*time.Second))
+		s := rig.NewService(t, host.WithRestartBackoff(10*time.Second, 10*time.Second))
 		in, out := rig.Attach(s.Host, "in", q), rig.Attach(s.Host, "out", rig.NewQueues())
 		host.Handle(in.Subscription("orders"), rig.Acks)
 		host.Handle(out.Subscription("orders"), rig.Acks)

@@ -38,9 +38,9 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 					}
 					return nil
 				}
-				s := rig.NewService(host.WithJournal(rig.OpenSQLite(t)))
+				s := rig.NewService(t)
 				in := rig.Attach(s.Host, "in", q)
-				host.Handle(in.Subscription("orders"), rig.RetryOnceAfter(time.Second))
+				host.Handle(in.Subscription("orders"), rig.RetryOnceAfter(time.Second), host.RetryTo(in.To("orders")))
 				s.Launch(t)
 				q.Put("orders", "one")
 				time.Sleep(time.Minute)
@@ -67,7 +67,7 @@ func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 			target.Publishing.Drops = c.target
 			q.Targets = func(pluginapi.Target) *pluginapi.TargetReport { return &target }
 			q.Publishing.Drops = c.described
-			s := rig.NewService()
+			s := rig.NewServiceWithoutJournal() // so that retries are copies
 			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			tables, err := s.Explain(t.Context())
@@ -95,7 +95,8 @@ func TestContinuedCountWarnsOfDeadLettersWithNoAttemptsLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
 			q.Source.Counts, q.Source.ContinuesCount = core.CountNative, c.continues
-			s := rig.NewService()
+			q.Source.Requeue = core.RequeueDelayed // so that the default route is a nack
+			s := rig.NewService(t)
 			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			rules := []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(in.To("last"))}

@@ -3,6 +3,7 @@
 package lifecycle_test
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,12 +15,21 @@ import (
 )
 
 func TestPluginLossesAddUpAcrossRestartsAndShutdown(t *testing.T) {
+	t.Run("default", func(t *testing.T) { testPluginLosses(t, false) })
+	t.Run("lossy", func(t *testing.T) { testPluginLosses(t, true) })
+}
+
+func testPluginLosses(t *testing.T, lossy bool) {
 	synctest.Test(t, func(t *testing.T) {
 		var lost atomic.Pointer[pluginapi.LossCounter]
 		q := rig.NewQueues()
 		q.Configured = func(s pluginapi.Settings) error { lost.Store(s.Lost); return nil }
-		s := rig.NewService()
-		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
+		var rules []host.Rule
+		if lossy {
+			rules = append(rules, host.Lossy())
+		}
+		s := rig.NewService(t)
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, rules...)
 		s.Serve(t)
 		check := func(when string, want uint64) {
 			t.Helper()
@@ -41,7 +51,12 @@ func TestPluginLossesAddUpAcrossRestartsAndShutdown(t *testing.T) {
 		check("after a restart", 8)
 
 		lost.Load().Add(2)
-		s.ShutDown(t)
+		s.Stop()
+		err := s.Result(t)
+		e, reported := errors.AsType[*host.AbandonedError](err)
+		if lossy && err != nil || !lossy && (!reported || e.Subscriptions[0].Lost != 2) {
+			t.Errorf("got %v, want a report of the 2 messages lost during shutdown, unless the subscription is lossy", err)
+		}
 		check("after shutdown", 10)
 	})
 }

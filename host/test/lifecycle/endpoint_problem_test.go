@@ -32,7 +32,7 @@ type topicBroker struct {
 func (b *topicBroker) attach(s *rig.Service, optional bool) *host.Endpoint {
 	d := driver.Driver[struct{}]{
 		Name: "topics", Version: "1",
-		Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect, Counts: b.counts},
+		Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnDisconnect, Counts: b.counts},
 		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes},
 		Dial:         func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return b, b.fault("dial") },
 	}
@@ -97,7 +97,7 @@ func TestDeletedTopicAffectsOnlyItsSubscription(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				db := memjournal.New()
-				b, s := &topicBroker{ticks: make(chan struct{}, 100)}, rig.NewService(host.WithJournal(db.Open("a", nil)))
+				b, s := &topicBroker{ticks: make(chan struct{}, 100)}, rig.NewService(t, host.WithJournal(db.Open("a", nil)))
 				e := b.attach(s, false)
 				host.Handle(e.Subscription("deleted"), rig.Acks)
 				host.Handle(e.Subscription("ticks"), rig.Acks, host.Forward(e.To("out")))
@@ -153,7 +153,7 @@ func TestTransientFaultAtTheFirstReadIsRetriedUntilTheConnectTimeout(t *testing.
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, s, began := new(topicBroker), rig.NewService(), time.Now()
+				b, s, began := new(topicBroker), rig.NewService(t), time.Now()
 				e := b.attach(s, false)
 				host.Handle(e.Subscription("in"), rig.Acks)
 				host.Handle(e.Subscription("other"), rig.Acks)
@@ -175,7 +175,7 @@ func TestTransientFaultAtTheFirstReadIsRetriedUntilTheConnectTimeout(t *testing.
 
 func TestNewDeliveryLimitStopsOnlyASubscriptionWhosePolicyDoesNotFit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, s := &topicBroker{ticks: make(chan struct{}, 10), counts: core.CountNative}, rig.NewService()
+		b, s := &topicBroker{ticks: make(chan struct{}, 10), counts: core.CountNative}, rig.NewService(t)
 		e := b.attach(s, false)
 		host.Handle(e.Subscription("ticks"), rig.Acks, host.MaxAttempts(5), host.Forward(e.To("out")))
 		host.Handle(e.Subscription("other"), rig.Acks)

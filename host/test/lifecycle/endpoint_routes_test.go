@@ -40,7 +40,7 @@ func TestHugeReplyTo(t *testing.T) {
 	if rig.RaceEnabled() {
 		t.Skip("measures memory")
 	}
-	q, s := rig.NewQueues(), rig.NewService(host.StayUp())
+	q, s := rig.NewQueues(), rig.NewService(t, host.StayUp())
 	e := rig.Attach(s.Host, "in", q)
 	host.HandleReply(e.Subscription("orders"), func(context.Context, *host.Message[[]byte]) (string, error) { return "x", nil },
 		host.MaxAttempts(1))

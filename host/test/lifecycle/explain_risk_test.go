@@ -20,12 +20,14 @@ import (
 )
 
 // riskSetup is a host configuration. A test changes it by applying the fix that a risk warning suggests.
+// It is lossy unless lossless is set, because startup otherwise refuses most risks.
 type riskSetup struct {
 	source                         core.Capabilities
 	attempts                       int
 	dead                           string // where dead letters go: "store" for the journal, a destination's name, or ""
 	forward, retryTo               string // the destinations of Forward and RetryTo; "" omits the rule
 	journal, backoff, local, reads bool   // if reads is set, the host also subscribes to the retryTo destination
+	lossless                       bool
 	undecodable                    host.Reaction
 }
 
@@ -33,7 +35,7 @@ func (s riskSetup) host() *host.Host {
 	b := hosttest.NewBroker()
 	b.Source("orders", s.source)
 	b.Destination("volatile", core.Publishing{Confirms: core.ConfirmQueued, Headers: core.HeadersNativeBytes})
-	opts := []host.Option{b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy())}
+	opts := []host.Option{b.Replace(), host.WithLogger(slog.New(slog.DiscardHandler))}
 	if s.journal {
 		opts = append(opts, host.WithJournal((*journal.Journal)(nil))) // only its type matters, because the host never runs
 	}
@@ -45,6 +47,7 @@ func (s riskSetup) host() *host.Host {
 			rules = append(rules, r)
 		}
 	}
+	add(!s.lossless, host.Lossy())
 	add(s.attempts > 0, host.MaxAttempts(s.attempts))
 	add(s.backoff, host.Backoff(host.Constant(time.Second)))
 	add(s.local, host.LocalRetries())
@@ -125,6 +128,8 @@ func explainedLosses(s riskSetup, table core.Table) map[string][]string {
 
 func TestEveryExplainedLossIsARiskThatItsFixRemoves(t *testing.T) {
 	policies := []riskSetup{
+		{lossless: true, journal: true},
+		{lossless: true, attempts: 3, dead: "stored"},
 		{},
 		{local: true},
 		{backoff: true},

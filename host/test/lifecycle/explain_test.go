@@ -22,7 +22,7 @@ func TestExplainConnectsNothing(t *testing.T) {
 		t.Error("connected")
 		return rig.ErrBroken
 	}
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 	host.Handle(in.Subscription("plain"), rig.Acks)
@@ -51,7 +51,7 @@ func TestExplainConnectsNothing(t *testing.T) {
 }
 
 func TestExplainOfAnEndedContext(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -64,7 +64,7 @@ func TestExplainOfAnEndedContext(t *testing.T) {
 
 // Explain shows replies, workers and batches, and works while the host is running.
 func TestExplainShowsRepliesAndDispatch(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.HandleReply(in.Subscription("asked"), rig.Twice)
 	host.HandleReply(in.Subscription("answered"), rig.Twice, host.ReplyTo(in.To("answers")), host.Workers(4), host.ByKey())
@@ -87,7 +87,7 @@ func TestExplainShowsRepliesAndDispatch(t *testing.T) {
 }
 
 func TestSummaryDescribesComputedRetryDestination(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3),
 		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return in.To(m.Name), nil }))
@@ -95,7 +95,8 @@ func TestSummaryDescribesComputedRetryDestination(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := tables[0].Summary(), "republish to a computed destination"; !strings.Contains(got, want) {
+	unwrapped := strings.Join(strings.Fields(tables[0].Summary()), " ")
+	if got, want := unwrapped, "republish to a computed destination"; !strings.Contains(got, want) {
 		t.Errorf("%q is missing from:\n%s", want, got)
 	}
 }
@@ -106,18 +107,19 @@ func TestExplainPrintsTheShortestOutageThatExhaustsTheAttempts(t *testing.T) {
 		rules []host.Rule
 		want  string
 	}{
+		"defaults":            {nil, "7m14s"},
 		"narrow jitter":       {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling.Jitter(0.5))}, "3.5s"},
 		"full jitter":         {[]host.Rule{host.MaxAttempts(4), host.Backoff(doubling.Jitter(1))}, "0s (full jitter)"},
-		"no backoff":          {[]host.Rule{host.MaxAttempts(4)}, "0s (no backoff)"},
+		"lossy, no backoff":   {[]host.Rule{host.Lossy(), host.MaxAttempts(4)}, "0s (no backoff)"},
 		"time limit":          {[]host.Rule{host.MaxElapsed(time.Hour), host.Backoff(doubling)}, "1h0m0s"},
 		"time limit first":    {[]host.Rule{host.MaxAttempts(4), host.MaxElapsed(5 * time.Second), rig.Every(time.Minute)}, "5s"},
 		"attempt limit first": {[]host.Rule{host.MaxAttempts(4), host.MaxElapsed(time.Hour), rig.Every(time.Minute)}, "3m0s"},
 		"huge limit":          {[]host.Rule{host.MaxAttempts(3_600_001), rig.Every(time.Second)}, "1000h0m0s"},
 		"one attempt":         {[]host.Rule{host.MaxAttempts(1)}, ""},
-		"no limit":            {[]host.Rule{host.Backoff(doubling)}, ""},
+		"lossy, no limit":     {[]host.Rule{host.Lossy(), host.Backoff(doubling)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, tt.rules...)
 			tables, err := s.Explain(t.Context())
 			if err != nil {

@@ -247,6 +247,6 @@ func (h *hostile) serve(t *testing.T) {
 func (h *hostile) attach(t *testing.T) (*rig.Service, *host.Endpoint) {
 	t.Helper()
 	h.serve(t)
-	s := rig.NewService(host.WithBreaker(1, time.Minute), host.WithConnectLimit(cmp.Or(h.connectLimit, waittest.Timeout)), host.WithDrainLimit(cmp.Or(h.drainLimit, waittest.Timeout)))
+	s := rig.NewService(t, host.WithBreaker(1, time.Minute), host.WithConnectLimit(cmp.Or(h.connectLimit, waittest.Timeout)), host.WithDrainLimit(cmp.Or(h.drainLimit, waittest.Timeout)))
 	return s, s.Endpoint("evil", host.Plugin{Name: "hostile"}, nil)
 }

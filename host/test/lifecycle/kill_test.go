@@ -33,33 +33,42 @@ const (
 func TestKillsUnderLoad(t *testing.T) {
 	dir := tempdir.ForPlugins(t) // shared by all subtests
 	t.Cleanup(func() { (&rig.Processes{Dir: dir}).NothingLeft(t) })
-	for name, source := range map[string]core.Capabilities{
-		"queue":                       settings.Queue(),
-		"counting queue":              settings.CountingQueue(),
-		"delay queue":                 settings.DelayQueue(),
-		"persistent session":          settings.Session(),
-		"stream without acks":         settings.Stream(),
-		"queue with no dead letter":   settings.Queue(),
-		"queue with workers and keys": settings.Queue(),
-		"counting queue in batches":   settings.CountingQueue(),
-		"stream in batches by keys":   settings.Stream(),
+	for name, l := range map[string]*killLoad{
+		"queue":                                       {source: settings.Queue()},
+		"queue with copies":                           {source: settings.Queue(), route: byCopy},
+		"counting topic":                              {source: settings.CountingTopic(), route: byNack},
+		"persistent session":                          {source: settings.Session()},
+		"stream without acks":                         {source: settings.Stream()},
+		"queue with stored dead letters":              {source: settings.Queue(), stores: true},
+		"queue with workers and keys":                 {source: settings.Queue(), keys: true},
+		"counting queue in batches without a journal": {source: settings.CountingQueue(), route: byNack, batches: true, noJournal: true},
+		"stream in batches by keys with copies":       {source: settings.Stream(), route: byCopy, keys: true, batches: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := &killLoad{Processes: rig.OpenProcesses(t, dir), source: source, runs: make(map[string]int), done: make(map[string]string)}
-			l.dead = name != "queue with no dead letter"
-			l.keys = strings.Contains(name, "keys")
-			l.batches = strings.Contains(name, "batches")
+			l.Processes, l.runs, l.done = rig.OpenProcesses(t, dir), make(map[string]int), make(map[string]string)
 			l.run(t)
 		})
 	}
 }
 
+type retryRoute string
+
+const (
+	byLocalRetry retryRoute = ""
+	byCopy       retryRoute = "copies"
+	byNack       retryRoute = "nacks"
+)
+
 // killLoad is one run of TestKillsUnderLoad.
 type killLoad struct {
 	*rig.Processes
+	store  *rig.LetterStore // nil without a journal
 	source core.Capabilities
-	dead   bool
+	route  retryRoute
+
+	noJournal bool
+	stores    bool // dead letters go to the journal instead of a queue
 
 	keys, batches bool // if keys is set, four workers run and messages are ordered by key
 
@@ -102,17 +111,35 @@ func (l *killLoad) handleAll(ctx context.Context, ms []*host.Message[[]byte]) []
 	return out
 }
 
+func (l *killLoad) newService(t *testing.T) *rig.Service {
+	opts := []host.Option{
+		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
+		host.WithRestartBackoff(time.Millisecond, 10*time.Millisecond), host.WithBreaker(10*kills, time.Hour),
+	}
+	if l.noJournal {
+		return rig.NewServiceWithoutJournal(opts...)
+	}
+	l.store = rig.NewLetterStore(t, 0)
+	return rig.NewService(t, append(opts, host.WithJournal(l.store.J))...)
+}
+
 func (l *killLoad) run(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*waittest.Timeout)
 	defer cancel()
-	s := l.Service(host.WithRestartBackoff(time.Millisecond, 10*time.Millisecond), host.WithBreaker(10*kills, time.Hour))
+	s := l.newService(t)
 	in := l.Attach(s.Host, "mem", l.Settings.With("orders", l.source))
 	rules := []host.Rule{host.MaxAttempts(3)}
-	if l.dead {
+	if !l.noJournal {
+		rules = append(rules, rig.Every(time.Millisecond))
+	}
+	if l.route == byCopy {
+		rules = append(rules, host.RetryTo(in.To("orders")))
+	}
+	if !l.stores {
 		rules = append(rules, host.DeadLetterTo(in.To("graves")))
 	}
 	if l.keys {
-		rules = append(rules, host.Workers(4), host.ByKeyFunc(func(m core.Message) string { return string(m.Payload[4:]) }))
+		rules = append(rules, host.Workers(4), host.AllowReordering(), host.ByKeyFunc(func(m core.Message) string { return string(m.Payload[4:]) }))
 	}
 	var options []host.SubscriptionOption
 	if l.source.Unsettled == core.UnsettledLost { // this source loses unacked messages, so a fixed window limits the loss
@@ -173,6 +200,11 @@ func (l *killLoad) deadLetters() map[string]bool {
 	for _, m := range l.Published("graves") {
 		deadLetters[string(m.Payload)] = true
 	}
+	if l.stores {
+		for _, letter := range l.store.Letters() {
+			deadLetters[string(letter.Message.Payload)] = true
+		}
+	}
 	return deadLetters
 }
 
@@ -190,13 +222,24 @@ func (l *killLoad) account(t *testing.T, s *rig.Service) {
 	a := l.Totals("orders")
 	t.Logf("%d messages, %d kills: %d missing, %d handler runs, %d dead letters of %d messages; broker: %v",
 		killMessages, kills, len(missing), runs, len(graves), len(deadLetters), a)
+	if copied := a.Published > killMessages; copied != (l.route == byCopy) {
+		t.Errorf("the queue got %d messages, want copies only on their route", a.Published)
+	}
+	// A nacked message is delivered again, but a local retry is not. Three in ten messages are retried.
+	if l.route == byNack && a.Deliveries < killMessages*13/10 {
+		t.Errorf("got %d deliveries, want one for each retry", a.Deliveries)
+	}
 	if l.source.Unsettled == core.UnsettledLost {
 		// This transport never reads beyond its window. So each kill loses at most one window of deliveries in
 		// transit, and one window of unconfirmed retry copies.
-		if lost := a.Sent - runs; lost > kills*window {
+		handled, limit := runs, kills*2*window
+		if l.route == byLocalRetry {
+			handled, limit = len(l.runs), kills*window
+		}
+		if lost := a.Sent - handled; lost > kills*window {
 			t.Errorf("%d deliveries did not reach a handler, more than %d", lost, kills*window)
 		}
-		if limit := kills * 2 * window; len(missing) > limit {
+		if len(missing) > limit {
 			t.Errorf("%d are missing, more than %d", len(missing), limit)
 		}
 		return
@@ -204,7 +247,7 @@ func (l *killLoad) account(t *testing.T, s *rig.Service) {
 	if len(missing) > 0 {
 		t.Errorf("%d are missing, such as %v", len(missing), missing[:min(3, len(missing))])
 	}
-	if want := killMessages / 10; l.dead && (len(deadLetters) < want || len(deadLetters) > want && l.source.Counts == core.CountNone) {
+	if want := killMessages / 10; len(deadLetters) < want || len(deadLetters) > want && l.source.Counts == core.CountNone {
 		t.Errorf("%d messages have a dead letter, want %d", len(deadLetters), want)
 	}
 	if a.Lost > 0 {
@@ -219,7 +262,7 @@ func (l *killLoad) account(t *testing.T, s *rig.Service) {
 // and a publish reported as unsent never arrives.
 func TestPublishesOverKills(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	s := b.Service(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
 	mem := b.Attach(s.Host, "mem", b.Settings)
 	p := host.To[[]byte](s.Host, mem.To("out"), host.OrderedReceipts(), host.InFlight(64, 1<<20))
 	s.Serve(t)
@@ -290,7 +333,7 @@ func TestPublishesOverKills(t *testing.T) {
 // Every delivery is acked in the end, and both of its messages arrive at least once.
 func TestPublishWithSurvivesKills(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	s := b.Service(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
 	in := b.Attach(s.Host, "in", b.Settings.With("orders", settings.Queue()))
 	other := b.Attach(s.Host, "other", b.Settings)
 	here, there := host.To[[]byte](s.Host, in.To("here")), host.To[[]byte](s.Host, other.To("there"))

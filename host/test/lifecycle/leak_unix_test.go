@@ -52,7 +52,7 @@ func upAgain(t *testing.T, s *rig.Service, n uint64) {
 // The host uses about as many goroutines, descriptors and bytes after 50 plugin restarts as after 10.
 func TestRestartsLeakNothing(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
+	s := b.Service(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
 	in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))
 	s.Serve(t)

@@ -17,7 +17,7 @@ func TestPluginsAreReplaced(t *testing.T) {
 	q.Put("orders", "1")
 	q.End("orders")
 	var seen []string
-	s := rig.NewService(host.WithPlugins(func(endpoint string, p host.Plugin, settings any) (host.Plugin, any) {
+	s := rig.NewService(t, host.WithPlugins(func(endpoint string, p host.Plugin, settings any) (host.Plugin, any) {
 		seen = append(seen, endpoint, p.Name, settings.(map[string]any)["address"].(string))
 		return host.Plugin{InProcess: q}, nil
 	}))
@@ -36,7 +36,7 @@ func TestPluginsAreReplaced(t *testing.T) {
 }
 
 func TestWithPluginsRefusesNil(t *testing.T) {
-	s := rig.NewService(host.WithPlugins(nil))
+	s := rig.NewService(t, host.WithPlugins(nil))
 	rig.Attach(s.Host, "in", rig.NewQueues())
 	e := rig.StartError(t, s)
 	if len(e.Findings) != 1 || e.Findings[0].Option != "WithPlugins" || e.Findings[0].Fix == "" {

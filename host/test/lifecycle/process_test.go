@@ -23,7 +23,7 @@ import (
 // Each dead letter has its reason, its attempt count, and the original's headers and carry.
 func TestSettlementsThroughARealProcess(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service()
+	s := b.Service(t)
 	in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		switch string(m.Value) {
@@ -41,7 +41,7 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 			panic("boom")
 		}
 		return nil
-	}, host.MaxAttempts(2), host.DeadLetterTo(in.To("graves")))
+	}, host.MaxAttempts(2), rig.Every(time.Millisecond), host.DeadLetterTo(in.To("graves")))
 	for _, p := range []string{"ok", "drop", "dead", "fails", "twice", "panics"} {
 		b.Publish("orders", memory.Message{Payload: []byte(p), Headers: core.Headers{{Name: "X-Tenant", Value: []byte("a")}}})
 	}
@@ -50,11 +50,12 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 	b.Must(t, err)
 	b.Must(t, b.Wait(b.Ctx, "three dead letters and no work", func(v memory.View) bool {
 		a := v.Totals("orders")
-		return len(v.Published("graves")) == 3 && a.Queued == 0 && a.Outstanding == 0 && a.Published == 9
+		return len(v.Published("graves")) == 3 && a.Queued == 0 && a.Outstanding == 0
 	}))
+	b.WaitIdle(t, s.Host)
 	s.ShutDown(t)
 	a := b.Totals("orders")
-	if a.Acked != 8 || a.Rejected != 1 || a.Lost != 0 {
+	if a.Published != 6 || a.Acked != 5 || a.Rejected != 1 || a.Lost != 0 {
 		t.Errorf("broker totals: %v", a)
 	}
 	reasons := map[string]string{}
@@ -89,7 +90,7 @@ func TestStartupIsInterruptedAtEachStep(t *testing.T) {
 			t.Run(string(at)+" "+how, func(t *testing.T) {
 				b := rig.NewProcesses(t)
 				pause := b.PauseAt("", at)
-				s := b.Service()
+				s := b.Service(t)
 				in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					t.Error("something was delivered")
@@ -126,7 +127,7 @@ func TestFailedStartupShutsDownTheOtherPluginsCleanly(t *testing.T) {
 	for range 4 {
 		b := rig.NewProcesses(t)
 		b.Deny("one", memory.AtConnect, 0, &core.Fault{Code: core.FaultDenied, Message: "refused"})
-		s := b.Service()
+		s := b.Service(t)
 		in := b.Attach(s.Host, "one", b.Settings.With("orders", settings.Queue()))
 		out := b.Attach(s.Host, "two", b.Settings)
 		host.Handle(in.Subscription("orders"), rig.Acks, host.Forward(out.To("done")))
@@ -148,7 +149,7 @@ func TestPluginThatRefuses(t *testing.T) {
 		t.Run(string(at), func(t *testing.T) {
 			b := rig.NewProcesses(t)
 			b.Deny("", at, 0, refusal)
-			s := b.Service()
+			s := b.Service(t)
 			set := b.Settings.With("orders", settings.Queue())
 			set.Password = core.NewSecret("hunter2")
 			host.Handle(b.Attach(s.Host, "mem", set).Subscription("orders"), rig.Acks)

@@ -23,7 +23,7 @@ func TestPluginIgnoresSignalsDuringShutdown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := rig.NewProcesses(t)
 			set := b.Settings
-			s := b.Service(host.WithDrainLimit(waittest.Timeout))
+			s := b.Service(t, host.WithDrainLimit(waittest.Timeout))
 			const n = 20
 			started, release := make(chan struct{}, n), make(chan struct{})
 			for i := range n {
@@ -70,7 +70,7 @@ func queueName(i int) string { return "q" + string(rune('a'+i)) }
 // time out on a healthy plugin, so the test tolerates extra restarts.
 func TestHungPluginIsReplaced(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithHeartbeat(100*time.Millisecond, 10), host.WithBreaker(1000, time.Hour),
+	s := b.Service(t, host.WithHeartbeat(100*time.Millisecond, 10), host.WithBreaker(1000, time.Hour),
 		host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 	host.Handle(b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
 	s.Serve(t)
@@ -90,7 +90,7 @@ func TestHungPluginIsReplaced(t *testing.T) {
 
 func TestShutdownKillsAndReportsAFrozenPlugin(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithHeartbeat(time.Hour, 1), host.WithDrainLimit(100*time.Millisecond))
+	s := b.Service(t, host.WithHeartbeat(time.Hour, 1), host.WithDrainLimit(100*time.Millisecond))
 	host.Handle(b.Attach(s.Host, "in", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
 	s.Serve(t)
 	c, err := b.Client(b.Ctx, "in")

@@ -18,7 +18,7 @@ import (
 func TestCtrlCShutsDownGracefully(t *testing.T) {
 	programtest.InOwnConsole(t, func(pressCtrlC func()) {
 		b := rig.NewProcesses(t)
-		s := b.Service(host.WithDrainLimit(waittest.Timeout))
+		s := b.Service(t, host.WithDrainLimit(waittest.Timeout))
 		started, release := make(chan struct{}), make(chan struct{})
 		in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {

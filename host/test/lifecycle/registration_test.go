@@ -16,7 +16,7 @@ import (
 )
 
 func TestRegisteringAfterRunPanics(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	orders := in.Subscription("orders")
 	host.Handle(orders, rig.Acks)
@@ -64,7 +64,7 @@ type pending struct {
 
 // The startup error names the field that cannot be encoded, and the fix.
 func TestTypesThatCannotBeEncodedFailStartup(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("jobs"), func(context.Context, *host.Message[pending]) error { return nil })
 	host.To[[]pending](s.Host, in.To("jobs"))
@@ -80,7 +80,7 @@ func TestTypesThatCannotBeEncodedFailStartup(t *testing.T) {
 }
 
 func TestRegistrationsThatClash(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	orders := in.Subscription("orders")
 	host.Handle(orders, rig.Acks)
@@ -105,7 +105,7 @@ func TestRegistrationsThatClash(t *testing.T) {
 }
 
 func TestNothingIsAttached(t *testing.T) {
-	e := rig.StartError(t, rig.NewService())
+	e := rig.StartError(t, rig.NewService(t))
 	if want := "start host: host: Endpoint: the host has no endpoints; call Host.Endpoint before Run"; e.Error() != want {
 		t.Errorf("got %v, want %s", e, want)
 	}

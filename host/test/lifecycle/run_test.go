@@ -26,60 +26,62 @@ type parcel struct {
 }
 
 func TestHandlersSettle(t *testing.T) {
-	q := rig.NewQueues()
-	q.Put("orders", `{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`, `{"id":5}`, `{`)
-	q.Replay("orders")
-	var seen []string
-	s := rig.NewService()
-	in := rig.Attach(s.Host, "in", q)
-	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[parcel]) error {
-		seen = append(seen, fmt.Sprintf("%s %d attempt %d last %v", m.Name(), m.Value.ID, m.Attempt(), m.Last()))
-		switch m.Value.ID {
-		case 2:
-			return host.Drop(errors.New("unwanted"))
-		case 3:
-			return host.DeadLetter(errors.New("poison"))
-		case 4:
-			if !m.Last() {
-				return errors.New("not yet")
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("orders", `{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`, `{"id":5}`, `{`)
+		q.Replay("orders")
+		var seen []string
+		s := rig.NewService(t)
+		in := rig.Attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[parcel]) error {
+			seen = append(seen, fmt.Sprintf("%s %d attempt %d last %v", m.Name(), m.Value.ID, m.Attempt(), m.Last()))
+			switch m.Value.ID {
+			case 2:
+				return host.Drop(errors.New("unwanted"))
+			case 3:
+				return host.DeadLetter(errors.New("poison"))
+			case 4:
+				if !m.Last() {
+					return errors.New("not yet")
+				}
+			case 5:
+				panic("boom")
 			}
-		case 5:
-			panic("boom")
+			return nil
+		}, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")), host.OnPanic(host.AsDrop))
+		s.Launch(t)
+		if err := s.Result(t); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")), host.OnPanic(host.AsDrop))
-	s.Launch(t)
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{
-		"orders 1 attempt 1 last false", "orders 2 attempt 1 last false", "orders 3 attempt 1 last false",
-		"orders 4 attempt 1 last false", "orders 5 attempt 1 last false",
-		"orders 4 attempt 2 last true", // the retry copy joins the end of the same queue
-	}
-	if diff := cmp.Diff(want, seen); diff != "" {
-		t.Errorf("runs (-want +got):\n%s", diff)
-	}
-	wantVerdicts := []string{
-		`ack {"id":1}`, `ack {"id":3}`, `ack {"id":4}`, `ack {"id":4}`,
-		`reject {`, `reject {"id":2}`, `reject {"id":5}`,
-	}
-	if diff := cmp.Diff(wantVerdicts, q.Verdicts("orders")); diff != "" {
-		t.Errorf("verdicts (-want +got):\n%s", diff)
-	}
-	dead := q.Took("dead")
-	if len(dead) != 1 || string(dead[0].Payload) != `{"id":3}` {
-		t.Fatalf("dead letters: %v", dead)
-	}
-	if got := dead[0].Headers.Value("x-longshore-reason"); got != "poison" {
-		t.Errorf("the dead letter's reason is %q", got)
-	}
-	if lines := s.Log.Lines("code=L-ERR"); len(lines) != 3 {
-		t.Errorf("got %d lines about errors, want 3: %v", len(lines), lines)
-	}
-	if lines := s.Log.Lines("code=L-PAN", "boom"); len(lines) != 1 {
-		t.Errorf("got %v, want the panic logged", lines)
-	}
+		want := []string{
+			"orders 1 attempt 1 last false", "orders 2 attempt 1 last false", "orders 3 attempt 1 last false",
+			"orders 4 attempt 1 last false", "orders 5 attempt 1 last false",
+			"orders 4 attempt 2 last true", // a local retry, so the broker sees only one ack
+		}
+		if diff := cmp.Diff(want, seen); diff != "" {
+			t.Errorf("runs (-want +got):\n%s", diff)
+		}
+		wantVerdicts := []string{
+			`ack {`, `ack {"id":1}`, `ack {"id":3}`, `ack {"id":4}`,
+			`reject {"id":2}`, `reject {"id":5}`,
+		}
+		if diff := cmp.Diff(wantVerdicts, q.Verdicts("orders")); diff != "" {
+			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+		dead := q.Took("dead")
+		if len(dead) != 2 || string(dead[0].Payload) != `{"id":3}` || string(dead[1].Payload) != `{` {
+			t.Fatalf("dead letters: %v", dead)
+		}
+		if got := dead[0].Headers.Value("x-longshore-reason"); got != "poison" {
+			t.Errorf("the dead letter's reason is %q", got)
+		}
+		if lines := s.Log.Lines("code=L-ERR"); len(lines) != 3 {
+			t.Errorf("got %d lines about errors, want 3: %v", len(lines), lines)
+		}
+		if lines := s.Log.Lines("code=L-PAN", "boom"); len(lines) != 1 {
+			t.Errorf("got %v, want the panic logged", lines)
+		}
+	})
 }
 
 func TestMessagesAreSeenAsReceived(t *testing.T) {
@@ -90,7 +92,7 @@ func TestMessagesAreSeenAsReceived(t *testing.T) {
 	}, nil)
 	q.End("orders")
 	var kept *host.Message[core.Message]
-	s := rig.NewService()
+	s := rig.NewService(t)
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[core.Message]) error {
 		if got := m.Header("X-TENANT"); got != "b" {
 			t.Errorf("the header is %q, want the last one", got)
@@ -115,56 +117,58 @@ func TestMessagesAreSeenAsReceived(t *testing.T) {
 }
 
 func TestForward(t *testing.T) {
-	in, out := rig.NewQueues(), rig.NewQueues()
-	in.Take(core.Message{Name: "a", Payload: []byte("one"), Headers: core.Headers{
-		{Name: "X-Tenant", Value: []byte("t")}, {Name: "x-ruststream-retry-count", Value: []byte("1")},
-		{Name: "x-longshore-reason", Value: []byte("old")},
-	}}, nil)
-	in.Put("b", "two")
-	in.Put("c", "three")
-	for _, name := range []string{"a", "b", "c"} {
-		in.Replay(name)
-	}
-	var refused atomic.Int32
-	out.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
-		if m.Message.Name == "c-out" && refused.Add(1) == 1 {
-			return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultInvalid, Message: "no"}}
+	synctest.Test(t, func(t *testing.T) {
+		in, out := rig.NewQueues(), rig.NewQueues()
+		in.Take(core.Message{Name: "a", Payload: []byte("one"), Headers: core.Headers{
+			{Name: "X-Tenant", Value: []byte("t")}, {Name: "x-ruststream-retry-count", Value: []byte("1")},
+			{Name: "x-longshore-reason", Value: []byte("old")},
+		}}, nil)
+		in.Put("b", "two")
+		in.Put("c", "three")
+		for _, name := range []string{"a", "b", "c"} {
+			in.Replay(name)
 		}
-		return nil
-	}
-	s := rig.NewService()
-	ein, eout := rig.Attach(s.Host, "in", in), rig.Attach(s.Host, "out", out)
-	host.Handle[[]byte](ein.Subscription("a"), nil, host.Forward(eout.To("a-out")))
-	host.Handle(ein.Subscription("b"), func(_ context.Context, m *host.Message[[]byte]) error {
-		m.Replace([]byte("new " + string(m.Value)))
-		return nil
-	}, host.Forward(eout.To("b-out")))
-	host.Handle[[]byte](ein.Subscription("c"), nil, host.Forward(eout.To("c-out")))
-	s.Launch(t)
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
-	a, b, c := out.Took("a-out"), out.Took("b-out"), out.Took("c-out")
-	if len(a) != 1 || len(b) != 1 || len(c) != 1 {
-		t.Fatalf("forwarded %v, %v, %v", a, b, c)
-	}
-	want := core.Message{Name: "a-out", Payload: []byte("one"), Headers: core.Headers{{Name: "X-Tenant", Value: []byte("t")}}}
-	if diff := cmp.Diff(want, a[0]); diff != "" {
-		t.Errorf("forwarded (-want +got):\n%s", diff)
-	}
-	if got := string(b[0].Payload); got != "new two" {
-		t.Errorf("the replaced payload is %q", got)
-	}
-	if diff := cmp.Diff([]string{"ack three", "requeue three"}, in.Verdicts("c")); diff != "" {
-		t.Errorf("a failed forward is a retry (-want +got):\n%s", diff)
-	}
+		var refused atomic.Int32
+		out.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
+			if m.Message.Name == "c-out" && refused.Add(1) == 1 {
+				return &pluginapi.Receipt{Status: pluginapi.ReceiptRefused, Fault: &core.Fault{Code: core.FaultInvalid, Message: "no"}}
+			}
+			return nil
+		}
+		s := rig.NewService(t)
+		ein, eout := rig.Attach(s.Host, "in", in), rig.Attach(s.Host, "out", out)
+		host.Handle[[]byte](ein.Subscription("a"), nil, host.Forward(eout.To("a-out")))
+		host.Handle(ein.Subscription("b"), func(_ context.Context, m *host.Message[[]byte]) error {
+			m.Replace([]byte("new " + string(m.Value)))
+			return nil
+		}, host.Forward(eout.To("b-out")))
+		host.Handle[[]byte](ein.Subscription("c"), nil, host.Forward(eout.To("c-out")))
+		s.Launch(t)
+		if err := s.Result(t); err != nil {
+			t.Fatal(err)
+		}
+		a, b, c := out.Took("a-out"), out.Took("b-out"), out.Took("c-out")
+		if len(a) != 1 || len(b) != 1 || len(c) != 1 {
+			t.Fatalf("forwarded %v, %v, %v", a, b, c)
+		}
+		want := core.Message{Name: "a-out", Payload: []byte("one"), Headers: core.Headers{{Name: "X-Tenant", Value: []byte("t")}}}
+		if diff := cmp.Diff(want, a[0]); diff != "" {
+			t.Errorf("forwarded (-want +got):\n%s", diff)
+		}
+		if got := string(b[0].Payload); got != "new two" {
+			t.Errorf("the replaced payload is %q", got)
+		}
+		if got := s.Health().Endpoints[0].Subscriptions[2].Counters; got.Retried != 1 || got.Waited != 0 {
+			t.Errorf("got %+v, want the failed forward to use an attempt", got)
+		}
+	})
 }
 
 func TestBackoffDelaysPlainRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", q)
 		var at []time.Time
 		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -190,53 +194,55 @@ func TestBackoffDelaysPlainRetries(t *testing.T) {
 }
 
 func TestRetryToFuncIsAskedForEachCopy(t *testing.T) {
-	q := rig.NewQueues()
-	q.Targets = func(t pluginapi.Target) *pluginapi.TargetReport {
-		if t.Name == "bad/#" {
-			return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "a wildcard is no name"}}}
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Targets = func(t pluginapi.Target) *pluginapi.TargetReport {
+			if t.Name == "bad/#" {
+				return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "a wildcard is no name"}}}
+			}
+			return nil
 		}
-		return nil
-	}
-	for _, p := range []string{"good", "bad", "nowhere", "error", "panic", "empty"} {
-		q.Put("orders", p)
-	}
-	q.End("orders")
-	s := rig.NewService()
-	in := rig.Attach(s.Host, "in", q)
-	host.Handle(in.Subscription("orders"), rig.Retries, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")),
-		host.RetryToFunc(func(m core.Message, attempt uint64) (core.Destination, error) {
-			if attempt != 1 {
-				t.Errorf("asked for attempt %d", attempt)
-			}
-			switch p := string(m.Payload); p {
-			case "good":
-				return rig.Dest("", "again"), nil
-			case "bad":
-				return rig.Dest("in", "bad/#"), nil
-			case "nowhere":
-				return rig.Dest("nowhere", "x"), nil
-			case "error":
-				return core.Destination{}, errors.New("cannot say")
-			case "panic":
-				panic("boom")
-			default:
-				return core.Destination{}, nil
-			}
-		}))
-	s.Launch(t)
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
-	if got := q.Took("again"); len(got) != 1 || string(got[0].Payload) != "good" {
-		t.Errorf("copied: %v", got)
-	}
-	if got := len(s.Log.Lines("code=L-REF", "level=WARN")); got != 5 {
-		t.Errorf("%d warnings, want 5: %v", got, s.Log.Lines("level=WARN"))
-	}
-	want := []string{"ack good", "reject bad", "reject empty", "reject error", "reject nowhere", "reject panic"}
-	if diff := cmp.Diff(want, q.Verdicts("orders")); diff != "" {
-		t.Errorf("verdicts (-want +got):\n%s", diff)
-	}
+		for _, p := range []string{"good", "bad", "nowhere", "error", "panic", "empty"} {
+			q.Put("orders", p)
+		}
+		q.End("orders")
+		s := rig.NewService(t)
+		in := rig.Attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), rig.Retries, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")),
+			host.RetryToFunc(func(m core.Message, attempt uint64) (core.Destination, error) {
+				if attempt != 1 {
+					t.Errorf("asked for attempt %d", attempt)
+				}
+				switch p := string(m.Payload); p {
+				case "good":
+					return rig.Dest("", "again"), nil
+				case "bad":
+					return rig.Dest("in", "bad/#"), nil
+				case "nowhere":
+					return rig.Dest("nowhere", "x"), nil
+				case "error":
+					return core.Destination{}, errors.New("cannot say")
+				case "panic":
+					panic("boom")
+				default:
+					return core.Destination{}, nil
+				}
+			}))
+		s.Launch(t)
+		if err := s.Result(t); err != nil {
+			t.Fatal(err)
+		}
+		if got := q.Took("again"); len(got) != 1 || string(got[0].Payload) != "good" {
+			t.Errorf("copied: %v", got)
+		}
+		if got := s.Log.Lines("level=WARN", "retry has no valid destination", "a wildcard is no name"); len(got) != 1 {
+			t.Errorf("got %q, want a warning with the reason", s.Log.Lines("level=WARN"))
+		}
+		want := []string{"bad", "empty", "error", "nowhere", "panic"}
+		if diff := cmp.Diff(want, q.Left("dead")); diff != "" {
+			t.Errorf("dead letters (-want +got):\n%s", diff)
+		}
+	})
 }
 
 func TestFailFastStopsTheService(t *testing.T) {
@@ -251,7 +257,7 @@ func TestFailFastStopsTheService(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
 			q.Put("orders", c.payload)
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[parcel]) error {
 				panic(rig.ErrBroken)
 			}, c.rules...)
@@ -277,7 +283,7 @@ func TestFailFastStopsTheService(t *testing.T) {
 func TestFailFastDuringShutdownIsReturned(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "one")
-	s := rig.NewService()
+	s := rig.NewService(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -294,7 +300,7 @@ func TestTimeoutEndsTheContext(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
 		q.End("orders")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			began := time.Now()
 			<-ctx.Done()
@@ -316,13 +322,15 @@ func TestTimeoutEndsTheContext(t *testing.T) {
 
 func TestHostEndsWithItsSources(t *testing.T) {
 	for name, c := range map[string]struct {
-		close func(q *rig.Queues, name string)
-		opts  []host.Option
-		stays bool
+		close  func(q *rig.Queues, name string)
+		opts   []host.Option
+		stays  bool
+		copies int
 	}{
-		"that end":            {(*rig.Queues).End, nil, false},
-		"that catch up":       {(*rig.Queues).Replay, nil, false},
-		"but not with StayUp": {(*rig.Queues).End, []host.Option{host.StayUp()}, true},
+		"that end":            {(*rig.Queues).End, nil, false, 0},
+		"that catch up":       {(*rig.Queues).Replay, nil, false, 0},
+		"but not with StayUp": {(*rig.Queues).End, []host.Option{host.StayUp()}, true, 0},
+		"after a copy":        {(*rig.Queues).Replay, nil, false, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -331,25 +339,28 @@ func TestHostEndsWithItsSources(t *testing.T) {
 				q.Put("b", "two")
 				c.close(q, "a")
 				c.close(q, "b")
-				s := rig.NewService(c.opts...)
+				s := rig.NewService(t, c.opts...)
 				in := rig.Attach(s.Host, "in", q)
 				var runs atomic.Int32
+				var rules []host.Rule
+				if c.copies > 0 {
+					rules = append(rules, host.RetryTo(in.To("a")))
+				}
 				host.Handle(in.Subscription("a"), func(_ context.Context, m *host.Message[[]byte]) error {
 					if runs.Add(1) == 1 {
-						return host.RetryAfter(time.Minute, nil) // the host must wait for this copy and handle it
+						return host.RetryAfter(time.Minute, nil) // the host must wait for this retry and handle it
 					}
 					return nil
-				})
+				}, rules...)
 				host.Handle(in.Subscription("b"), rig.Acks)
-				began := time.Now()
 				s.Launch(t)
 				time.Sleep(30 * time.Second)
 				select {
 				case err := <-s.Done:
-					t.Fatalf("ended with a copy waiting: %v", err)
+					t.Fatalf("ended with a retry waiting: %v", err)
 				default:
 				}
-				time.Sleep(time.Hour)
+				time.Sleep(5 * time.Minute)
 				if c.stays {
 					if !s.Ready() {
 						t.Error("not ready any more")
@@ -359,9 +370,8 @@ func TestHostEndsWithItsSources(t *testing.T) {
 				if err := s.Result(t); err != nil {
 					t.Fatal(err)
 				}
-				took := time.Since(began)
-				if got := q.Took("a"); len(got) != 2 {
-					t.Errorf("%d messages went to a after %v, want the copy as well", len(got), took)
+				if got := runs.Load(); got != 2 || len(q.Took("a")) != 1+c.copies {
+					t.Errorf("got %d runs and the messages %q, want a retry and %d copies", got, q.Texts("a"), c.copies)
 				}
 			})
 		})
@@ -370,7 +380,7 @@ func TestHostEndsWithItsSources(t *testing.T) {
 
 func TestHostWithoutSubscriptionsKeepsRunning(t *testing.T) {
 	q := rig.NewQueues()
-	s := rig.NewService()
+	s := rig.NewService(t)
 	p := host.To[parcel](s.Host, rig.Attach(s.Host, "out", q).To("orders"))
 	if _, err := p.Publish(t.Context(), parcel{7}); !errors.Is(err, host.ErrEndpointDown) || !strings.Contains(err.Error(), "call Run before publishing") {
 		t.Errorf("before Run: got %v, want ErrEndpointDown", err)
@@ -409,7 +419,7 @@ func testPublishErrors(t *testing.T) {
 		}
 		return nil
 	}
-	s := rig.NewService()
+	s := rig.NewService(t)
 	p := host.To[[]byte](s.Host, rig.Attach(s.Host, "out", q).To("orders"))
 	s.Serve(t)
 	for payload, want := range map[string]struct {
@@ -425,10 +435,6 @@ func testPublishErrors(t *testing.T) {
 	}
 	if r, err := p.Publish(t.Context(), []byte("unread")); err != nil || !r.Unrouted || string(r.Position) != "7" {
 		t.Errorf("unread: got %v, %v", r, err)
-	}
-	_, err := p.Publish(t.Context(), []byte("x"), host.WithDelay(time.Second))
-	if err == nil || !strings.Contains(err.Error(), "cannot delay messages; remove WithDelay") {
-		t.Errorf("WithDelay on a destination that cannot delay: got %v", err)
 	}
 	s.Crash("out")
 	synctest.Wait()

@@ -21,7 +21,7 @@ import (
 )
 
 // An AbandonedError lists all unfinished work: handlers, waiting copies, settlements and hooks for each
-// subscription, and publishes for each endpoint.
+// subscription, and publishes for each endpoint. The service is lossy, so that a copy waits in memory.
 func TestAbandonedListIsComplete(t *testing.T) {
 	synctest.Test(t, testAbandonedListIsComplete)
 }
@@ -35,7 +35,7 @@ func testAbandonedListIsComplete(t *testing.T) {
 		<-release
 		return nil
 	}
-	s := rig.NewService(host.WithDrainLimit(300 * time.Millisecond))
+	s := rig.NewLossyService(host.WithDrainLimit(300 * time.Millisecond))
 	in, out := rig.Attach(s.Host, "in", q), rig.Attach(s.Host, "out", far)
 	p := host.To[[]byte](s.Host, out.To("x"))
 	entered := make(chan string, 8)
@@ -107,7 +107,7 @@ func TestHooksCanPublishDuringShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one", "two")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, in.To("settled"))
 		began, release := make(chan struct{}, 2), make(chan struct{})

@@ -38,9 +38,9 @@ func (s *socket) start(work func(context.Context, string) error, rules ...host.R
 	s.queues = rig.NewQueues()
 	s.queues.Source, s.queues.Drains = hosttest.Stream(), true
 	if s.journal != nil {
-		s.Service = rig.NewLosslessService(host.WithJournal(s.journal))
+		s.Service = rig.NewService(s.t, host.WithJournal(s.journal))
 	} else {
-		s.Service = rig.NewLosslessService()
+		s.Service = rig.NewServiceWithoutJournal()
 	}
 	s.orders = rig.Attach(s.Host, "in", s.queues).Subscription("orders")
 	host.Handle(s.orders, func(ctx context.Context, m *rig.RawMessage) error {

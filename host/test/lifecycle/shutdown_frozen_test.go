@@ -53,8 +53,8 @@ func TestFrozenTransportDelaysShutdownByAtMostTwoSeconds(t *testing.T) {
 				if call != "Connect" {
 					q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return freezingConn{c, thaw} }
 				}
-				s := rig.NewService(host.WithDrainLimit(limit))
-				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Retries, host.MaxAttempts(2))
+				s := rig.NewService(t, host.WithDrainLimit(limit))
+				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Forward(rig.Dest("in", "next")))
 				s.Serve(t)
 				switch call {
 				case "Publish":

@@ -65,7 +65,7 @@ func TestShutdownWaitsForALingeringTransportAndReportsItsLoss(t *testing.T) {
 				defer time.Sleep(time.Hour) // let a hung Close return
 				q := rig.NewQueues()
 				q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return closingConn{c, tt.flush} }
-				s := rig.NewService(host.WithDrainLimit(tt.limit))
+				s := rig.NewService(t, host.WithDrainLimit(tt.limit))
 				out := s.Endpoint("out", host.Plugin{InProcess: lingeringQueues{q, tt.lingers}}, nil)
 				p := host.To[[]byte](s.Host, out.To("jobs"))
 				s.Serve(t)

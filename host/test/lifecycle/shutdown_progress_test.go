@@ -15,17 +15,26 @@ import (
 
 // A slow shutdown logs every ten seconds what it is waiting for. A quick one logs nothing.
 func TestSlowShutdownLogsWhatItWaitsFor(t *testing.T) {
+	const handler = "1 in-flight deliveries of orders@in"
 	for _, tt := range []struct {
 		name  string
 		takes time.Duration
-		lines int
-	}{{"at once", 0, 0}, {"slow", 25 * time.Second, 2}} {
+		lossy bool // only then does a copy wait in memory, and shutdown has no timeout
+		want  []string
+	}{
+		{"at once", 0, false, nil},
+		{"slow", 15 * time.Second, false, []string{handler}},
+		{"slow and lossy", 25 * time.Second, true, []string{handler + ", 1 waiting copies of later@in", handler}},
+	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				q.Put("orders", "one")
 				q.Put("later", "two")
-				s := rig.NewService()
+				s := rig.NewLossyService()
+				if !tt.lossy {
+					s = rig.NewService(t)
+				}
 				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					time.Sleep(tt.takes)
@@ -45,13 +54,11 @@ func TestSlowShutdownLogsWhatItWaitsFor(t *testing.T) {
 					t.Fatal(err)
 				}
 				logged := s.Log.Lines("level=INFO", "shutdown is waiting")
-				if len(logged) != tt.lines {
-					t.Fatalf("got %q, want %d lines", logged, tt.lines)
+				if len(logged) != len(tt.want) {
+					t.Fatalf("got %q, want %d lines", logged, len(tt.want))
 				}
-				for i, want := range []string{
-					`for="1 in-flight deliveries of orders@in, 1 waiting copies of later@in"`, `for="1 in-flight deliveries of orders@in"`,
-				}[:tt.lines] {
-					if !strings.Contains(logged[i], want) {
+				for i, want := range tt.want {
+					if !strings.Contains(logged[i], `for="`+want+`"`) {
 						t.Errorf("got %q, want it to contain %s", logged[i], want)
 					}
 				}

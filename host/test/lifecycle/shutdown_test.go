@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/host/journal"
 )
 
 // Shutdown waits up to the drain limit for three handlers. They take 1s, 4s and forever,
@@ -31,7 +32,7 @@ func TestShutdownWithHandlersInFlight(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				names := map[string]time.Duration{"one": time.Second, "four": 4 * time.Second, "endless": 0}
-				s := rig.NewService(host.WithDrainLimit(grace))
+				s := rig.NewService(t, host.WithDrainLimit(grace))
 				in := rig.Attach(s.Host, "in", q)
 				release := make(chan struct{})
 				for name, takes := range names {
@@ -99,7 +100,7 @@ func TestCancellationAtShutdownIsNotAFailure(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const grace = 5 * time.Second
 				q := rig.NewQueues()
-				s := rig.NewService(host.WithDrainLimit(grace))
+				s := rig.NewService(t, host.WithDrainLimit(grace))
 				in := rig.Attach(s.Host, "in", q)
 				var stopped, cancelled atomic.Int64
 				for i := range 20 {
@@ -141,11 +142,11 @@ func TestCancellationAtShutdownIsNotAFailure(t *testing.T) {
 	}
 }
 
-func TestHandlersAreNotCancelledWithoutALimit(t *testing.T) {
+func TestHandlersAreNotCancelledWithoutAJournalOrALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
-		s := rig.NewService()
+		s := newServiceWithoutJournal()
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			select {
 			case <-ctx.Done():
@@ -171,6 +172,7 @@ func TestHandlersAreNotCancelledWithoutALimit(t *testing.T) {
 	})
 }
 
+// Copies wait in the journal. Without one, only a lossy subscription keeps them in memory.
 func TestShutdownWithWaitingCopies(t *testing.T) {
 	const delay = 10 * time.Minute
 	for name, c := range map[string]struct {
@@ -194,10 +196,10 @@ func TestShutdownWithWaitingCopies(t *testing.T) {
 				q.Publishing.Retains = c.retains
 				q.Put("orders", "one")
 				j := rig.NewJournal()
+				s := rig.NewLossyService(c.opts...)
 				if c.journal {
-					c.opts = append(c.opts, host.WithJournal(j.Open()))
+					s = rig.NewService(t, host.WithJournal(j.Open()), host.WithDefaults(host.RetryTo(rig.Dest("in", "orders"))))
 				}
-				s := rig.NewService(c.opts...)
 				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 					if m.Attempt() > 1 {
 						return nil
@@ -250,7 +252,7 @@ func TestAbortEndsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one", "two")
-		s := rig.NewService()
+		s := rig.NewService(t)
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -258,7 +260,7 @@ func TestAbortEndsAtOnce(t *testing.T) {
 		s.Launch(t)
 		synctest.Wait()
 		began := time.Now()
-		s.Stop() // without a drain limit, shutdown waits for the handler
+		s.Stop() // shutdown waits for the handler
 		synctest.Wait()
 		s.Abort()
 		s.Abort() // a second call is harmless
@@ -279,7 +281,7 @@ func TestPublishersWorkUntilHandlersAreDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one")
-		s := rig.NewService(host.WithDrainLimit(time.Minute))
+		s := rig.NewService(t, host.WithDrainLimit(time.Minute))
 		in := rig.Attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, in.To("done"))
 		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -296,14 +298,17 @@ func TestPublishersWorkUntilHandlersAreDone(t *testing.T) {
 	})
 }
 
-// Shutdown reports the prefetched messages that it did not handle, unless the source will redeliver them.
+// Shutdown reports the prefetched messages that it did not handle, unless the source will redeliver them or
+// the journal stores them.
 func TestShutdownReportsUnhandledMessagesThatAreLost(t *testing.T) {
 	for name, c := range map[string]struct {
 		unsettled core.Unsettled
 		unhandled int
+		stored    int // 0 runs without a journal
 	}{
-		"that are lost":        {core.UnsettledLost, 7},
-		"that are redelivered": {core.UnsettledOnDisconnect, 0},
+		"that are lost":           {core.UnsettledLost, 7, 0},
+		"that are redelivered":    {core.UnsettledOnDisconnect, 0, 0},
+		"that the journal stores": {core.UnsettledLost, 0, 8},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -312,7 +317,11 @@ func TestShutdownReportsUnhandledMessagesThatAreLost(t *testing.T) {
 				for i := range 10 {
 					q.Put("orders", fmt.Sprint(i))
 				}
-				s := rig.NewService(host.WithDrainLimit(500 * time.Millisecond))
+				limit, store := host.WithDrainLimit(500*time.Millisecond), rig.NewLetterStore(t, 0)
+				s := rig.NewServiceWithoutJournal(limit)
+				if c.stored > 0 {
+					s = rig.NewService(t, limit, host.WithJournal(store.J))
+				}
 				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("orders", host.Window(1024, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
 					select {
@@ -326,10 +335,12 @@ func TestShutdownReportsUnhandledMessagesThatAreLost(t *testing.T) {
 				synctest.Wait()
 				s.Stop()
 				err := s.Result(t)
+				entries, listErr := store.List(t.Context(), journal.Filter{}, "", 100)
+				store.Expect(fmt.Sprint(c.stored, " <nil>"), len(entries), listErr)
 				var e *host.AbandonedError
 				if c.unhandled == 0 {
 					if err != nil {
-						t.Errorf("got %v, want no error because unhandled messages are redelivered", err)
+						t.Errorf("got %v, want no error because unhandled messages are redelivered or stored", err)
 					}
 					return
 				}

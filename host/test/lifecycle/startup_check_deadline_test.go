@@ -4,7 +4,6 @@ package lifecycle_test
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
 // If a source cannot extend its ack deadline, startup checks that a batch's wait or a rate limit will not
@@ -42,20 +41,19 @@ func TestStartupChecksWaitsAgainstTheAckDeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
-			log := &logtest.Log{}
-			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))), host.WithDefaults(host.Lossy()))
+			s := rig.NewService(t, b.Replace())
 			var options []host.SubscriptionOption
 			if c.window > 0 {
 				options = append(options, host.Window(c.window, 0))
 			}
-			orders := h.Endpoint("in", b.Plugin(c.source), nil).Subscription("orders", options...)
+			orders := s.Endpoint("in", b.Plugin(c.source), nil).Subscription("orders", options...)
 			b.Source("orders", c.source)
 			if c.wait > 0 {
 				host.HandleBatch(orders, 10, c.wait, func(context.Context, []*host.Message[[]byte]) []error { return nil }, c.rules...)
 			} else {
 				host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil }, c.rules...)
 			}
-			stop, err := hosttest.Serve(h)
+			stop, err := hosttest.Serve(s.Host)
 			refused := c.want != "" && !c.warns
 			switch {
 			case refused && (err == nil || !strings.Contains(err.Error(), c.want)):
@@ -63,7 +61,7 @@ func TestStartupChecksWaitsAgainstTheAckDeadline(t *testing.T) {
 			case !refused && err != nil:
 				t.Error(err)
 			}
-			warned := log.Lines("level=WARN", "option=RateLimit")
+			warned := s.Log.Lines("level=WARN", "option=RateLimit")
 			if want := c.warns && c.want != ""; want != (len(warned) == 1) || want && !strings.Contains(warned[0], c.want) {
 				t.Errorf("warned %v, want %q", warned, c.want)
 			}

@@ -16,7 +16,7 @@ var errNoQueue = &core.Fault{Code: core.FaultNotFound, Message: "no such queue; 
 
 func TestStartupWarnsOfMissingDestinationsWithoutWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, s := new(topicBroker), rig.NewService()
+		b, s := new(topicBroker), rig.NewService(t)
 		for _, name := range []string{"dead", "forward", "retry", "events", "in.copy"} {
 			b.faults.Store(name, errNoQueue)
 		}
@@ -47,7 +47,7 @@ func TestStartupWarnsOfMissingDestinationsWithoutWaiting(t *testing.T) {
 
 func TestDestinationsOfAnOptionalEndpointAreCheckedOnceItIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, s := new(topicBroker), rig.NewService()
+		b, s := new(topicBroker), rig.NewService(t)
 		b.faults.Store("dial", rig.Unavailable("no broker"))
 		b.faults.Store("events", errNoQueue)
 		host.To[[]byte](s.Host, b.attach(s, true).To("events"))

@@ -44,7 +44,7 @@ func warned(t *testing.T, s *rig.Service) []string {
 	return explained
 }
 
-func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
+func TestLossyRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 	const message = "Backoff retried messages are acked and then wait up to 1m0s in memory instead of in the transport: a crash"
 	const crash = message + " loses them FIX add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 	short := []host.Option{host.WithDrainLimit(5 * time.Second)}
@@ -73,7 +73,7 @@ func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 			if c.change != nil {
 				c.change(q)
 			}
-			s := rig.NewService(c.opts...)
+			s := rig.NewLossyService(c.opts...)
 			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks,
 				append(c.rules, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.Backoff(host.Exponential(time.Second, time.Minute)))...)
@@ -102,7 +102,7 @@ func TestWarningWhenDeadLettersArriveWithNoAttemptsLeft(t *testing.T) {
 			if c.native {
 				q.Source.Counts = core.CountNative
 			}
-			s := rig.NewService()
+			s := rig.NewService(t)
 			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			host.Handle(in.Subscription("dead"), rig.Acks, host.MaxAttempts(c.limit), host.DeadLetterTo(in.To("last")))
@@ -132,7 +132,7 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
 			q.Source.Reject = c.reject
-			s := rig.NewService()
+			s := rig.NewLossyService()
 			in := rig.Attach(s.Host, "in", q)
 			rs := rules()
 			if c.dead {
@@ -147,8 +147,8 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 }
 
 func TestExplainWarnsOfByKeyWithoutWorkers(t *testing.T) {
-	s := rig.NewService()
-	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.ByKey())
+	s := rig.NewService(t)
+	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.ByKey(), host.AllowReordering())
 	if got := warned(t, s); len(got) != 1 || !strings.HasPrefix(got[0], "ByKey has no effect") {
 		t.Errorf("got %v", got)
 	}
@@ -156,7 +156,7 @@ func TestExplainWarnsOfByKeyWithoutWorkers(t *testing.T) {
 
 func TestDroppedUndecodableMessageNamesTheOptionThatKeepsIt(t *testing.T) {
 	for reaction, want := range map[host.Reaction]int{host.AsDrop: 1, host.AsDeadLetter: 0} {
-		q, s := rig.NewQueues(), rig.NewService()
+		q, s := rig.NewQueues(), rig.NewService(t)
 		q.Put("orders", "not a number")
 		q.End("orders")
 		in := rig.Attach(s.Host, "in", q)
@@ -173,7 +173,7 @@ func TestDroppedUndecodableMessageNamesTheOptionThatKeepsIt(t *testing.T) {
 }
 
 func TestExplainDescribesAJournalWithoutCallingIt(t *testing.T) {
-	s := rig.NewService(host.WithJournal(struct{ host.Journal }{})) // any call would panic
+	s := rig.NewService(t, host.WithJournal(struct{ host.Journal }{})) // any call would panic
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.Backoff(host.Constant(time.Hour)))
 	tables, err := s.Explain(t.Context())
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +46,7 @@ func startupErrors(t *rapid.T, subs []drawnSubscription) []string {
 		c.Address = addresses[name]
 		return []core.Capabilities{c}
 	}
-	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy()))
+	h := newServiceWithoutJournal().Host // so that retries are copies, whose destinations the host inspects
 	endpoints := []*host.Endpoint{rig.Attach(h, "a", q), rig.Attach(h, "b", q)}
 	for _, d := range subs {
 		e := endpoints[d.Endpoint]
@@ -128,7 +127,7 @@ func TestStartupReportsEverySubscriptionThatFailsToOpen(t *testing.T) {
 				}
 				return nil
 			}
-			s := rig.NewService()
+			s := newServiceWithoutJournal()
 			e := s.Endpoint("in", host.Plugin{InProcess: q, Optional: c.optional}, nil)
 			for _, name := range c.subs {
 				host.Handle(e.Subscription(name), rig.Acks)

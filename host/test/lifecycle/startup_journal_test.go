@@ -22,7 +22,7 @@ func TestStartupFailsIfASharedJournalDoesNotAnswer(t *testing.T) {
 			return ctx.Err()
 		})
 		defer j.Kill()
-		s := rig.NewService(host.WithJournal(j))
+		s := rig.NewService(t, host.WithJournal(j))
 		host.Handle(s.Endpoint("in", hosttest.NewBroker().Plugin(), nil).Subscription("orders"), rig.Acks)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -41,8 +41,8 @@ func failingUplink(atSubscribe bool, delay time.Duration, fault error) *rig.Queu
 }
 
 // newGateway returns a service that handles alarms locally, and forwards readings to an optional uplink.
-func newGateway(uplink *rig.Queues) (s *rig.Service, local *rig.Queues) {
-	s, local = rig.NewService(), rig.NewQueues()
+func newGateway(t *testing.T, uplink *rig.Queues) (s *rig.Service, local *rig.Queues) {
+	s, local = rig.NewService(t), rig.NewQueues()
 	in := rig.Attach(s.Host, "local", local)
 	out := s.Endpoint("uplink", host.Plugin{InProcess: uplink, Optional: true}, nil)
 	host.Handle(in.Subscription("alarms"), rig.Acks)
@@ -67,7 +67,7 @@ func TestLocalWorkStartsWithoutAnOptionalEndpoint(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, local := newGateway(failingUplink(test.atSubscribe, test.delay, test.fault))
+				s, local := newGateway(t, failingUplink(test.atSubscribe, test.delay, test.fault))
 				local.Put("alarms", "fire")
 				local.Put("readings", "20")
 				s.Launch(t)
@@ -96,7 +96,7 @@ func TestLocalWorkStartsWithoutAnOptionalEndpoint(t *testing.T) {
 
 func TestWrongPasswordOfAnOptionalEndpointFailsStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := newGateway(failingUplink(false, 3*time.Second, &core.Fault{Code: core.FaultDenied, Message: "wrong password"}))
+		s, _ := newGateway(t, failingUplink(false, 3*time.Second, &core.Fault{Code: core.FaultDenied, Message: "wrong password"}))
 		if err := rig.StartError(t, s); !strings.Contains(err.Error(), "wrong password") {
 			t.Errorf("got %v, want the refusal", err)
 		}
@@ -105,7 +105,7 @@ func TestWrongPasswordOfAnOptionalEndpointFailsStartup(t *testing.T) {
 
 func TestShutdownInterruptsAnOptionalEndpointsFirstConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := newGateway(failingUplink(false, time.Hour, nil))
+		s, _ := newGateway(t, failingUplink(false, time.Hour, nil))
 		s.Launch(t)
 		time.Sleep(5 * time.Second)
 		began := time.Now()

@@ -19,6 +19,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
+// newServiceWithoutJournal returns a host that publishes its dead letters. It retries with copies, unless
+// the source counts deliveries.
+func newServiceWithoutJournal(opts ...host.Option) *rig.Service {
+	policy := host.WithDefaults(host.MaxAttempts(3), host.DeadLetterTo(rig.Dest("", "dead")))
+	return rig.NewServiceWithoutJournal(append(opts, policy)...)
+}
+
 // unaddressed returns a source that has no address for the host to send retry copies to.
 func unaddressed() *rig.Queues {
 	q := rig.NewQueues()
@@ -35,7 +42,7 @@ func TestStartupRejectsInvalidRetryPolicies(t *testing.T) {
 		want   []string // the Option field of each expected finding
 		words  []string // expected in the error
 	}{
-		"no retry destination": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
+		"lossy, no retry destination": {unaddressed(), []host.Rule{host.Lossy()}, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
 		"no retry destination, with an attempt limit": {
 			unaddressed(), []host.Rule{host.MaxAttempts(3)}, []string{"RetryTo"}, []string{"subscription orders"},
 		},
@@ -61,7 +68,10 @@ func TestStartupRejectsInvalidRetryPolicies(t *testing.T) {
 		"valid": {rig.NewQueues(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q)}, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := rig.NewService()
+			s := rig.NewService(t)
+			if c.source.Source.Address == "" { // with a journal, retries are local and need no destination
+				s = rig.NewServiceWithoutJournal(host.WithDefaults(host.DeadLetterTo(q)))
+			}
 			in := rig.Attach(s.Host, "in", c.source)
 			host.Handle(in.Subscription("orders"), rig.Acks, c.rules...)
 			_, err := s.Explain(t.Context())
@@ -98,7 +108,7 @@ func TestStartupRejectsInvalidRetryPolicies(t *testing.T) {
 }
 
 func TestStartupReportsAllErrorsTogether(t *testing.T) {
-	s := rig.NewService(host.WithDrainLimit(-time.Second))
+	s := newServiceWithoutJournal(host.WithDrainLimit(-time.Second))
 	bad := rig.NewQueues()
 	bad.Configured = func(pluginapi.Settings) error {
 		return &core.Fault{Code: core.FaultInvalid, Message: "settings are wrong", Diagnostics: []core.Diagnostic{
@@ -164,7 +174,7 @@ func TestStartupChecksSettingsBySchema(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bound = settings{}
-			s := rig.NewService()
+			s := rig.NewService(t)
 			in := s.Endpoint("in", host.Plugin{InProcess: fresh()}, c.settings)
 			host.Handle(in.Subscription("orders", host.Options(c.options)), rig.Acks)
 			_, err := s.Explain(t.Context())
@@ -192,26 +202,27 @@ func TestStartupChecksSettingsBySchema(t *testing.T) {
 }
 
 func TestStartupLogsEachRetryPolicy(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("plain"), rig.Acks)
+	host.Handle(in.Subscription("lossy"), rig.Acks, host.Lossy()) // has no policy to log
 	host.Handle(in.Subscription("capped"), rig.Acks, host.MaxAttempts(3))
 	s.Serve(t)
 	lines := s.Log.Lines("code=L-DECL")
-	if len(lines) != 1 {
-		t.Fatalf("got %d lines, want 1: %v", len(lines), lines)
+	if len(lines) != 2 {
+		t.Fatalf("got %d lines, want 2: %v", len(lines), lines)
 	}
-	for _, w := range []string{"level=INFO", "subscription=capped", "max_attempts=3", "applied_by=host"} {
-		if !strings.Contains(lines[0], w) {
-			t.Errorf("%q lacks %s", lines[0], w)
+	for subscription, limit := range map[string]string{"plain": "10", "capped": "3"} {
+		if len(s.Log.Lines("code=L-DECL", "level=INFO", "subscription="+subscription, "max_attempts="+limit, "applied_by=host")) != 1 {
+			t.Errorf("got %q, want a limit of %s for %s", lines, limit, subscription)
 		}
 	}
 }
 
-func TestStartupWarnsIfTheSourceCannotRetry(t *testing.T) {
+func TestStartupWarnsIfALossySourceCannotRetry(t *testing.T) {
 	q := rig.NewQueues() // this source is set up like MQTT QoS 1
 	q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledLost, Address: "own"}
-	s := rig.NewService()
+	s := rig.NewLossyService()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 	s.Serve(t)
 	if lines := s.Log.Lines("level=WARN", "code=L-CHECK", "subscription=orders", "fix="); len(lines) != 1 {
@@ -237,7 +248,7 @@ func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
 			}
 			return &core.Fault{Code: core.FaultDenied, Message: "not for you"}
 		}
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("first"), func(context.Context, *host.Message[[]byte]) error {
 			t.Error("the first subscription's handler was called")
@@ -274,7 +285,7 @@ func TestStartupRechecksCapabilitiesThatSubscribeNarrows(t *testing.T) {
 	q.Narrowed = func(name string) []core.Capabilities {
 		return []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledLost}} // no delivery count, no requeue and no address
 	}
-	s := rig.NewService()
+	s := newServiceWithoutJournal()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.MaxAttempts(3))
 	e := rig.StartError(t, s)
 	if diff := cmp.Diff([]string{"orders: RetryTo"}, rig.FindingOptions(e)); diff != "" {
@@ -306,7 +317,7 @@ func TestStartupCanBeCancelled(t *testing.T) {
 					<-ctx.Done()
 					return ctx.Err()
 				})
-				s := rig.NewService()
+				s := rig.NewService(t)
 				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 				s.Launch(t)
 				waittest.Receive(t, reached)
@@ -331,7 +342,7 @@ func TestStartupTimesOut(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		}
-		s := rig.NewService(host.WithConnectLimit(20 * time.Second))
+		s := rig.NewService(t, host.WithConnectLimit(20*time.Second))
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 		began := time.Now()
 		e := rig.StartError(t, s)
@@ -355,7 +366,7 @@ func TestFaultsOfConnectNameTheirField(t *testing.T) {
 			q.Connected = func(context.Context, []byte) error {
 				return &core.Fault{Code: core.FaultDenied, Message: "the broker says that it is wrong", Diagnostics: []core.Diagnostic{d}}
 			}
-			s := rig.NewService()
+			s := rig.NewService(t)
 			host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 			e := rig.StartError(t, s)
 			for _, want := range []string{"password", "is wrong", "set the right one"} {

@@ -238,10 +238,10 @@ func TestStoredPublishKeepsItsTimeThroughAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := hosttest.Queue()
 		source.MaxHold = 2 * time.Minute
-		r, at := newTwoTopics(t, source), time.Now().Add(time.Hour)
+		r, at := newTwoTopics(t, source), time.Now().Add(15*time.Minute)
 		// With an ack timeout, a message that arrives during an outage is stored in the journal with all its publishes.
 		r.publishEach(map[string]host.SendOption{"later": host.WithSendAt(at)}, "first", "later")
-		r.After(30 * time.Minute)
+		r.After(3 * time.Minute)
 		r.Broker.Heal("deleted")
 		r.Sub.Resume()
 		r.After(time.Until(at) - time.Second)
@@ -261,10 +261,8 @@ func TestParkedPublishLetsTheOthersPass(t *testing.T) {
 // parkLargePublish parks a refused publish. Without ordering rules, small messages may overtake it earlier.
 func parkLargePublish(t *testing.T, order ...host.Rule) {
 	synctest.Test(t, func(t *testing.T) {
-		store, o := rig.NewLetterStore(t, 0), rig.NewOutage(t, false)
-		o.Service = rig.NewLosslessService(host.WithJournal(store.J), host.WithDefaults(append(order, host.Lossy())...))
-		o.Orders = rig.Attach(o.Host, "in", o.In).Subscription("orders")
-		o.To = o.Endpoint("out", host.Plugin{InProcess: o.Gate}, settings.Settings{Address: "in process"}).To("next")
+		store := rig.NewLetterStore(t, 0)
+		o := rig.NewOutage(t, false, host.WithJournal(store.J), host.WithDefaults(order...))
 		o.PublishWith()
 		o.Serve(t)
 		makeRoom := o.Out.FailPublishes("next", memory.PublishFault{

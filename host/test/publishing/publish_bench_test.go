@@ -38,7 +38,7 @@ func BenchmarkPublishToAProcess(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			bench := memtest.Start(b)
-			s := rig.NewService()
+			s := rig.NewServiceWithoutJournal() // a publish without a delay never uses the journal
 			mem := s.Endpoint("mem", host.Plugin{Name: "memory", Path: bench.Path}, bench.Settings)
 			p := host.To[[]byte](s.Host, mem.To("out"))
 			ctx, stop := context.WithCancel(context.Background())

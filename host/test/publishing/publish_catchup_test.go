@@ -63,6 +63,7 @@ func TestHandlersThatMetAnOutageRunBeforeNewMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newDirectForwarder(t, tt.chosen, 0)
+				f.Wrap = rig.MemoryJournal()
 				f.start(tt.rules...)
 				var sent []string
 				send := func(n int) {
@@ -110,6 +111,7 @@ func TestNewMessagesDoNotWaitForTheBacklogOfALongOutage(t *testing.T) {
 func TestNewMessagesRunIfTheOutageReturnsBeforeItsBacklogHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newDirectForwarder(t, false, 0)
+		f.Wrap = rig.MemoryJournal()
 		f.start()
 		f.rerun(slices.Repeat([]string{"old:a"}, 1000))
 		f.Send("new:x")

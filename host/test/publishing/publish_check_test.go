@@ -35,8 +35,6 @@ func TestPublishIsValidatedBeforeItIsSent(t *testing.T) {
 		"no content type":         {settings.Destination{Headers: "none"}, []host.SendOption{host.WithContentType("x/y")}, core.FaultUnsupported, "remove content-type"},
 		"repeated header":         {settings.Destination{NoRepeats: true}, []host.SendOption{header("a", "1"), header("A", "2")}, core.FaultInvalid, "send one"},
 		"bytes in a text header":  {settings.Destination{Headers: "native-text"}, []host.SendOption{header("a", "\xff")}, core.FaultInvalid, "encode it"},
-		"cannot delay":            {settings.Destination{}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "remove WithDelay"},
-		"delay too long":          {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "use a shorter delay"},
 		"a negative delay":        {settings.Destination{}, []host.SendOption{host.WithDelay(-time.Second)}, core.FaultInvalid, "invalid delay -1s"},
 		"unknown option":          {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is not a known field; remove it"},
 		"a header name not UTF-8": {settings.Destination{}, []host.SendOption{header("\xff", "1")}, core.FaultInvalid, "UTF-8"},
@@ -87,7 +85,7 @@ func TestOptionsOfMessagesAreCheckedByTheSchema(t *testing.T) {
 		sent = append(sent, string(m.Options.JSON()))
 		return nil
 	}
-	s := rig.NewService()
+	s := rig.NewService(t)
 	out := rig.Attach(s.Host, "out", q)
 	p := host.To[[]byte](s.Host, out.To("orders"))
 	s.Serve(t)
@@ -176,7 +174,7 @@ func TestContentTypesOfPublishers(t *testing.T) {
 }
 
 func TestInvalidPublisherOptionsFailStartup(t *testing.T) {
-	s := rig.NewService(host.WithPublishMiddleware(nil))
+	s := rig.NewService(t, host.WithPublishMiddleware(nil))
 	out := rig.Attach(s.Host, "out", rig.NewQueues())
 	host.To[[]byte](s.Host, out.To("a"), host.InFlight(0, 1))
 	host.To[[]byte](s.Host, out.To("b"), host.InFlight(1, 1), host.InFlight(1, 1), host.PublisherOption{})

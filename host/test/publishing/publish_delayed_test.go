@@ -75,14 +75,39 @@ func TestDelayedPublishesArriveOnTimeWithTheirOptions(t *testing.T) {
 	}
 }
 
-func TestOnlyDelaysBeyondTheDestinationsLimitNeedAJournal(t *testing.T) {
+func TestDelayBeyondTheDestinationsLimitIsRefusedWithoutAJournal(t *testing.T) {
+	for limit, fix := range map[time.Duration]string{0: "cannot delay messages; remove WithDelay", time.Hour: "use a shorter delay"} {
+		q, s := rig.NewQueues(), rig.NewServiceWithoutJournal()
+		q.Publishing.MaxDelay = limit
+		in := rig.Attach(s.Host, "in", q)
+		p := host.To[[]byte](s.Host, in.To("later"))
+		delay, errs := host.WithDelay(time.Hour), make(chan error, 1)
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			errs <- p.PublishWith(m, nil, delay)
+			return nil
+		}, host.Publishes(p), host.DeadLetterTo(in.To("dead")))
+		s.Serve(t)
+		q.Put("orders", "one")
+
+		_, err := p.Publish(t.Context(), nil, delay)
+		_, asyncErr := p.PublishAsync(t.Context(), nil, delay)
+		for _, err := range []error{err, asyncErr, waittest.Receive(t, errs)} {
+			text := failure(t, err).Error()
+			if failure(t, err).MaybeSent || faultCode(t, err) != core.FaultUnsupported || !strings.Contains(text, fix) || !strings.Contains(text, "WithJournal") {
+				t.Errorf("got %v, want a refusal that names the journal and says %q", err, fix)
+			}
+		}
+		s.ShutDown(t)
+		if got := q.Took("later"); len(got) > 0 {
+			t.Errorf("published %v", got)
+		}
+	}
+}
+
+func TestOnlyDelaysBeyondTheDestinationsLimitWaitInTheJournal(t *testing.T) {
 	q, disk := rig.NewQueues(), rig.NewJournal()
 	q.Publishing.MaxDelay = time.Hour
-	_, p := rig.ServeDelaying(t, q, nil)
-	if _, err := p.Publish(t.Context(), nil, host.WithDelay(time.Hour)); faultCode(t, err) != core.FaultUnsupported || !strings.Contains(err.Error(), "WithJournal") {
-		t.Errorf("got %v, want a refusal that names the journal", err)
-	}
-	_, p = rig.ServeDelaying(t, q, nil, host.WithJournal(disk.Open()))
+	_, p := rig.ServeDelaying(t, q, nil, host.WithJournal(disk.Open()))
 	for text, delay := range map[string]time.Duration{"native": time.Hour - 1, "stored": time.Hour} {
 		if _, err := p.Publish(t.Context(), []byte(text), host.WithDelay(delay)); err != nil {
 			t.Fatal(err)

@@ -26,10 +26,13 @@ func numerals(from, to int) (texts []string) {
 
 func TestPublishesWaitInOrderForAFailingDestination(t *testing.T) {
 	for kind, begin := range rig.DestinationFaults {
-		for name, handle := range map[string]func(*rig.Outage){"Forward": (*rig.Outage).Forward, "PublishWith": (*rig.Outage).PublishWith} {
+		for name, handle := range map[string]func(*rig.Outage){"Forward": (*rig.Outage).Forward, "PublishWith without a journal": (*rig.Outage).PublishWith} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					o := rig.NewOutage(t, false)
+					o := rig.NewOutageWithoutJournal(t)
+					if name == "Forward" {
+						o = rig.NewOutage(t, false)
+					}
 					handle(o)
 					o.Serve(t)
 					end := begin(o.Out)
@@ -75,7 +78,7 @@ func TestFailingDestinationDoesNotHoldUpTheOthers(t *testing.T) {
 
 func TestHandlerThatPublishesToAFailingDestinationUsesNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := rig.NewOutage(t, false)
+		o := rig.NewOutageWithoutJournal(t) // a journal would end the snoozes after a minute
 		o.Publish()
 		o.Serve(t)
 		end := rig.DestinationFaults["missing"](o.Out)
@@ -92,7 +95,7 @@ func TestHandlerThatPublishesToAFailingDestinationUsesNoAttempt(t *testing.T) {
 // The publish fails with the handler's own timeout error, not with a broker error that names the destination.
 func TestHandlerThatTimesOutOnASilentDestinationUsesNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := rig.NewOutage(t, false)
+		o := rig.NewOutage(t, false, host.WithJournal(rig.MemoryJournal()))
 		p := host.To[[]byte](o.Host, o.To)
 		host.Handle(o.Orders, func(ctx context.Context, m *rig.RawMessage) error {
 			_, err := p.Publish(ctx, m.Value)
@@ -104,7 +107,7 @@ func TestHandlerThatTimesOutOnASilentDestinationUsesNoAttempt(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		end()
 		time.Sleep(time.Minute)
-		if c := o.Counters(); c.Acked != 1 || c.Dropped != 0 {
+		if c := o.Counters(); c.Acked != 1 || c.DeadLettered != 0 {
 			t.Errorf("got %+v, want the message acked on its only attempt", c)
 		}
 	})
@@ -120,7 +123,7 @@ func TestDestinationThatAMessageNamesIsNotWaitedFor(t *testing.T) {
 		o.Serve(t)
 		rig.DestinationFaults["missing"](o.Out)
 		o.Put(1)
-		if c := o.Counters(); c.Dropped != 1 {
+		if c := o.Counters(); c.DeadLettered != 1 {
 			t.Errorf("got %+v, want a failed attempt", c)
 		}
 	})
@@ -201,7 +204,7 @@ func TestStoredForwardThatIsItselfRefusedUsesOneAttempt(t *testing.T) {
 	})
 }
 
-func TestOutageNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
+func TestOutageWithoutAJournalNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 	for name, tt := range map[string]struct {
 		payload string
 		rule    host.Rule
@@ -213,7 +216,7 @@ func TestOutageNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := hosttest.CountingQueue()
 				source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
-				r := rig.NewLocal(t, source, false)
+				r := rig.NewLocalWithoutJournal(t, source)
 				r.Start(rig.FailsAsNamed, host.MaxAttempts(2), tt.rule)
 				r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 				r.Send(tt.payload)
@@ -238,13 +241,13 @@ func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := hosttest.CountingQueue()
 		source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
-		r := rig.NewLocal(t, source, false)
+		r := rig.NewLocalWithoutJournal(t, source)
 		r.Start(func(context.Context, *rig.RawMessage) error {
 			if time.Since(r.Began) < time.Hour {
 				return rig.ErrBroken
 			}
 			return nil
-		}, host.LocalRetries(), rig.Every(70*time.Second)) // with this delay, no retry coincides with an ack timeout
+		}, host.LocalRetries(), host.MaxAttempts(1000), rig.Every(70*time.Second)) // with this delay, no retry coincides with an ack timeout
 		r.Send("a")
 		r.After(70 * time.Minute)
 		r.Expect("1", r.Counts().Counters.Acked)
@@ -256,12 +259,12 @@ func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
 	})
 }
 
-// waitBehindAKey starts an outage in which a1 waits for its destination, and a2 and a3 wait for a1.
+// waitBehindAKey starts an outage without a journal. a1 waits for its destination, and a2 and a3 wait for a1.
 // a2 and a3 arrive two minutes after a1, so their ack timeouts expire later.
 func waitBehindAKey(t *testing.T) *rig.Local {
 	source := hosttest.CountingQueue()
 	source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
-	r := rig.NewLocal(t, source, false)
+	r := rig.NewLocalWithoutJournal(t, source)
 	r.Start(rig.FailsAsNamed, host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Forward(rig.Dest("in", "next")))
 	r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 	r.Send("a1")
@@ -294,13 +297,15 @@ func TestMessageBehindAKeyIsLeftToTheBrokerIfItCannotBeRepublished(t *testing.T)
 	})
 }
 
+// Only a retry without a journal stays unacked, and so goes back to its queue.
 func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := hosttest.CountingQueue()
 		source.MaxHold, source.MaxDeliveries, source.Overcounts = 5*time.Minute, 6, true
-		r := rig.NewLocal(t, source, false)
+		r := rig.NewLocalWithoutJournal(t, source)
 		r.Start(func(context.Context, *rig.RawMessage) error { return host.Retry(nil) },
-			host.LocalRetries(), rig.Every(time.Second), host.CircuitBreaker(host.Circuit{Share: 1, Of: 1, Pause: time.Minute, Probes: 1}))
+			host.LocalRetries(), rig.Every(time.Second), host.MaxAttempts(1000),
+			host.CircuitBreaker(host.Circuit{Share: 1, Of: 1, Pause: time.Minute, Probes: 1}))
 		r.Send("a")
 		for range 10 {
 			r.After(source.MaxHold)
@@ -310,9 +315,10 @@ func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
 	})
 }
 
+// Without a journal, the publish stays in flight until it times out.
 func TestUnfinishedPublishOfARedeliveredMessageDoesNotStartMaxElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, out := rig.NewLocal(t, hosttest.CountingQueue(), false), rig.NewQueues()
+		r, out := rig.NewLocalWithoutJournal(t, hosttest.CountingQueue()), rig.NewQueues()
 		out.SilentUntil = map[string]time.Time{"next": r.Began.Add(time.Hour)}
 		orders := r.Declare()
 		p := host.To[[]byte](r.Host, rig.Attach(r.Host, "out", out).To("declared"))

@@ -8,7 +8,11 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
+
+// publishDeadLetters lets a subscription start without a journal.
+var publishDeadLetters = host.DeadLetterTo(rig.Dest("in", "dead"))
 
 func isDone(p *host.Pending) bool {
 	select {

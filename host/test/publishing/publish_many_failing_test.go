@@ -39,7 +39,7 @@ type fullStreams struct {
 
 func newFullStreams(t *testing.T, full ...string) *fullStreams {
 	f := &fullStreams{t: t, db: memjournal.New(), full: full, accepted: make(map[string]int)}
-	f.Service, f.outbox = rig.NewService(host.WithJournal(f.db.Open("a", nil))), rig.Outbox{T: t, DB: f.db}
+	f.Service, f.outbox = rig.NewService(t, host.WithJournal(f.db.Open("a", nil))), rig.Outbox{T: t, DB: f.db}
 	q := rig.NewQueues()
 	q.Published = f.answer
 	f.out = rig.Attach(f.Host, "out", q)
@@ -197,7 +197,7 @@ func TestDestinationIsReportedAndRetriedBesideManyOtherFailingOnes(t *testing.T)
 func TestOutboxKeepsRoomForHealthyDestinationsBesideManySilentOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, broker := memjournal.New(), memtest.Broker(t)
-		s, o := rig.NewService(host.WithJournal(db.Open("a", nil))), rig.Outbox{T: t, DB: db}
+		s, o := rig.NewService(t, host.WithJournal(db.Open("a", nil))), rig.Outbox{T: t, DB: db}
 		rig.AttachMemory(s.Host, "out", broker, settings.Settings{})
 		for _, to := range subjects("orders", 100) {
 			defer broker.HoldReceipts(to.Name)()

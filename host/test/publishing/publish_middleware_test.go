@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -95,9 +94,9 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		}, "", "publish to out@mem (it may have been sent): the message was already sent; middleware may call next only once here", 3},
 		"tries again": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			delay := o.Delay
-			o.Delay = time.Hour // the destination cannot delay, so this call fails
+			o.Delay = -1 // makes this call fail
 			if _, err := next(ctx, o); err == nil {
-				return host.Receipt{}, errors.New("it was delayed")
+				return host.Receipt{}, errors.New("it was sent")
 			}
 			o.Delay = delay
 			return next(ctx, o)

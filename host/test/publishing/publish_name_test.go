@@ -125,7 +125,7 @@ func TestForwardTemplateRoutesOrDeadLettersEachMessage(t *testing.T) {
 	type options struct {
 		Priority int `json:"priority"`
 	}
-	q, s := rig.NewQueues(), rig.NewService()
+	q, s := rig.NewQueues(), rig.NewService(t)
 	q.Messages = pluginapi.SchemaOf[options]()
 	q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 		if got := string(m.Options.JSON()); m.Message.Name != "dead" && got != `{"priority":7}` {
@@ -160,7 +160,7 @@ func TestForwardOptionsAreCheckedAtStartup(t *testing.T) {
 		{"a/retry", "b/{name}", "Forward.options.qos", map[string]any{"qos": 1}},
 		{"a/#", "b/{name/2}", "retries are renamed to a/retry", nil},
 	} {
-		s := rig.NewService()
+		s := rig.NewService(t)
 		in := rig.Attach(s.Host, "in", rig.NewQueues())
 		host.Handle(in.Subscription(c.from), rig.Acks, host.RetryTo(in.To("a/retry")),
 			host.Forward(in.To(c.template), host.ForwardByTemplate(), host.ForwardMessageOptions(c.options)))

@@ -22,12 +22,12 @@ func TestWaitingForADestinationCostsNoAttempt(t *testing.T) {
 		for name, handle := range map[string]func(*rig.Outage){"Forward": (*rig.Outage).Forward, "PublishWith": (*rig.Outage).PublishWith} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					o := rig.NewOutage(t, false)
+					o := rig.NewOutage(t, false, host.WithJournal(rig.MemoryJournal()))
 					handle(o)
 					o.Serve(t)
 					begin(o)
 					want := o.Put(1500)
-					time.Sleep(rig.LongWait())
+					time.Sleep(6 * time.Minute) // outlasts the publish timeout and the longest pause between tries
 					if c := o.Counters(); c.InWork != c.Received || c.InWork > 1024 {
 						t.Errorf("during the outage: %+v, want at most a window, all in flight", c)
 					}
@@ -78,7 +78,7 @@ func TestAPublishThatKeepsCrashingItsPluginFails(t *testing.T) {
 			o.Crash("out")
 			time.Sleep(30 * time.Second)
 		}
-		if c := o.Counters(); c.Dropped != 1 || len(o.Published()) != 4 {
+		if c := o.Counters(); c.DeadLettered != 1 || len(o.Published()) != 4 {
 			t.Errorf("got %d publishes and %+v, want 4 and a failed attempt", len(o.Published()), c)
 		}
 	})
@@ -138,7 +138,7 @@ func TestALostDestinationEndsTheWait(t *testing.T) {
 				o.Crash("out")
 				time.Sleep(30 * time.Second)
 				if optional {
-					if c := o.Counters(); c.Dropped != 10 {
+					if c := o.Counters(); c.DeadLettered != 10 {
 						t.Errorf("got %+v, want 10 failed attempts", c)
 					}
 					return

@@ -24,7 +24,7 @@ func TestCallerMayReuseBuffersAfterAPublishTimesOut(t *testing.T) {
 	for name, opts := range map[string][]host.PublisherOption{"plain": nil, "middleware": {pass}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q, s := rig.NewQueues(), rig.NewService(host.StayUp())
+				q, s := rig.NewQueues(), rig.NewService(t, host.StayUp())
 				read, release := make(chan string, 4), make(chan struct{})
 				q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 					<-release

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,7 +25,7 @@ import (
 // reached the broker.
 func TestKilledPluginFailsAllPendingPublishes(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+	s := b.Service(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 	mem := b.Attach(s.Host, "mem", b.Settings)
 	p := host.To[[]byte](s.Host, mem.To("out"), host.InFlight(1000, 1<<20))
 	s.Serve(t)
@@ -193,7 +194,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 					}
 				}
 				return nil
-			}, host.MaxAttempts(3))
+			}, host.RetryTo(x.Mem.To("orders")), rig.Every(time.Millisecond))
 			x.Publish("orders", make([]memory.Message, 100)...)
 			x.Serve(t)
 			var flood sync.WaitGroup
@@ -209,9 +210,12 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 			flood.Wait()
 			if err := x.Wait(x.Ctx, "all is settled", func(v memory.View) bool {
 				a := v.Totals("orders")
-				return a.Queued == 0 && a.Outstanding == 0 && len(v.Published(own)) >= 300+400
+				return a.Queued == 0 && a.Outstanding == 0 && a.Published >= 200 && len(v.Published(own)) >= 300+400
 			}); err != nil {
 				t.Fatal(err)
+			}
+			if got := len(slices.DeleteFunc(x.Texts("orders"), func(text string) bool { return text == "more" })); got != 200 {
+				t.Errorf("the queue got %d orders, want 100 and a copy of each", got)
 			}
 		})
 	}
@@ -219,7 +223,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 
 func TestCallerMayReuseBuffersOncePublishReturns(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service()
+	s := b.Service(t)
 	mem := b.Attach(s.Host, "mem", b.Settings)
 	p := host.To[core.Message](s.Host, mem.To("out"), host.InFlight(4, 1<<20))
 	s.Serve(t)

@@ -60,7 +60,7 @@ func newForwarder(t *testing.T, chosen bool) *forwarder {
 }
 
 func (f *forwarder) start(rules ...host.Rule) {
-	f.Service = rig.NewService(append(f.Opts, host.WithJournal(f.Wrap))...)
+	f.Service = rig.NewService(f.T, append(f.Opts, host.WithJournal(f.Wrap))...)
 	source := f.Broker.Plugin(f.Source)
 	source.InProcess = dropping{source.InProcess}
 	f.Sub = f.Endpoint("in", source, nil).Subscription("orders")
@@ -395,12 +395,12 @@ func TestNewMessagesPassABacklogThatTheJournalCannotRead(t *testing.T) {
 	})
 }
 
-func TestMessageOfADroppingSourceGoesBackToItsQueueDuringAnOutage(t *testing.T) {
+func TestMessageOfADroppingSourceGoesBackToItsQueueDuringAnOutageWithoutAJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, false)
 		f.Source = hosttest.Lease()
 		f.Source.Counts, f.Source.MaxDeliveries = core.CountNative, 4
-		f.Service = rig.NewService()
+		f.Service = rig.NewServiceWithoutJournal(host.WithDefaults(host.MaxAttempts(2), publishDeadLetters))
 		source := f.Broker.Plugin(f.Source)
 		source.InProcess = dropping{source.InProcess}
 		out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})
@@ -419,12 +419,12 @@ func TestMessageOfADroppingSourceGoesBackToItsQueueDuringAnOutage(t *testing.T) 
 func TestRefusedStoredPublishWaitsForItsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, true)
-		f.start(host.Backoff(host.Constant(time.Hour).Jitter(0)))
+		f.start(host.Backoff(host.Constant(10 * time.Minute).Jitter(0)))
 		f.out.FailPublishes("a", memory.PublishFault{
 			Status: memory.PublishRefused, Times: 1, Fault: &core.Fault{Code: core.FaultDenied, Transient: true, Message: "forbidden"},
 		})
 		f.backlog([]string{"0:a", "1:b"})
-		f.After(59 * time.Minute)
+		f.After(9 * time.Minute)
 		f.Expect("[] [1:b]", f.published("a"), f.published("b"))
 		f.After(2 * time.Minute)
 		f.Expect("[0:a]", f.published("a"))
@@ -515,7 +515,7 @@ func TestHandlerThatPublishesToAFullChosenTopicRunsOnlyUpToItsAttemptLimit(t *te
 func TestOnlyAHandlerThatCannotWaitIsToldAtOnceThatALinkIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, out := rig.NewLocal(t, hosttest.Stream(), true), memtest.Broker(t)
-		r.Service = rig.NewLosslessService(host.WithJournal(r.Store.J))
+		r.Service = rig.NewService(t, host.WithJournal(r.Store.J))
 		source := r.Broker.Plugin(r.Source)
 		source.InProcess = dropping{source.InProcess}
 		shipped := host.To[[]byte](r.Host, rig.AttachMemory(r.Host, "out", out, settings.Settings{}).To("shipped"))
@@ -551,7 +551,7 @@ func TestHandlerThatCannotWaitGivesUpAPublishThatIsInFlightWhenTheLinkIsLost(t *
 		in.Source, out.LinkStates = hosttest.Stream(), true
 		out.SilentUntil = map[string]time.Time{"shipped": time.Now().Add(time.Minute)}
 		out.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return linkConn{c, reporter} }
-		s := rig.NewLosslessService(host.WithJournal(rig.OpenSQLite(t)))
+		s := rig.NewService(t)
 		shipped := host.To[[]byte](s.Host, rig.Attach(s.Host, "out", out).To("shipped"))
 		results := make(chan error, 10)
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
@@ -714,6 +714,7 @@ func (f *forwarder) fillTopics(n int) (refusals *atomic.Int64) {
 func TestTopicThatHasJustFailedIsTriedBeforeManyThatStayFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newForwarder(t, true)
+		f.Wrap = rig.MemoryJournal()
 		f.start()
 		f.fillTopics(500)
 		f.After(5 * time.Second)
@@ -730,6 +731,7 @@ func TestManyFullTopicsBackOffByAgeAndStayReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const topics = 101
 		f := newForwarder(t, true)
+		f.Wrap = rig.MemoryJournal()
 		f.start()
 		refusals := f.fillTopics(topics)
 		f.After(11 * time.Minute)
@@ -741,7 +743,7 @@ func TestManyFullTopicsBackOffByAgeAndStayReported(t *testing.T) {
 			f.out.Heal(string(rune('一' + i)))
 		}
 		f.After(5*time.Minute + 5*time.Second)
-		f.Expect("0 []", f.Health().Waiting, f.DeadLetters())
+		f.Expect("0 0", f.Health().Waiting, f.Counts().Counters.DeadLettered)
 	})
 }
 
@@ -752,6 +754,9 @@ func TestPartlyRefusedPublishBacksOffByAge(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newForwarder(t, false)
 				f.direct = direct
+				if direct {
+					f.Wrap = rig.MemoryJournal() // one run on SQLite is enough
+				}
 				f.start()
 				f.out.FailPublishes("a", partialRefusal)
 				f.Send("0:a")
@@ -762,7 +767,7 @@ func TestPartlyRefusedPublishBacksOffByAge(t *testing.T) {
 
 				f.out.Heal("a")
 				f.After(5*time.Minute + 5*time.Second)
-				f.Expect("0 []", f.Health().Waiting, f.DeadLetters())
+				f.Expect("0 0", f.Health().Waiting, f.Counts().Counters.DeadLettered)
 			})
 		})
 	}
@@ -773,7 +778,8 @@ func TestPartlyRefusedPublishBacksOffInMemoryAndInTheOutbox(t *testing.T) {
 		db, in, out := memjournal.New(), rig.NewQueues(), memtest.Broker(t)
 		out.FailPublishes("forwarded", partialRefusal)
 		out.FailPublishes("committed", partialRefusal)
-		forwarding, relaying := rig.NewService(), rig.NewService(host.WithJournal(db.Open("a", nil)))
+		forwarding := rig.NewServiceWithoutJournal(host.WithDefaults(publishDeadLetters))
+		relaying := rig.NewService(t, host.WithJournal(db.Open("a", nil)))
 		to := rig.AttachMemory(forwarding.Host, "out", out, settings.Settings{}).To("forwarded")
 		host.Handle(rig.Attach(forwarding.Host, "in", in).Subscription("orders"), rig.Acks, host.Forward(to))
 		rig.AttachMemory(relaying.Host, "out", out, settings.Settings{})

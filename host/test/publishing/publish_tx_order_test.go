@@ -107,7 +107,7 @@ func TestOutboxPublishesConcurrentlyOnlyWhereOrderAllows(t *testing.T) {
 				}
 				q, got := rig.NewQueues(), &flights{byTime: make(map[int64][]string), failures: c.failures}
 				q.Publishing.Chains, q.Published, q.Latency = c.chains, got.publish, time.Millisecond
-				s := rig.NewService(append(c.options, host.WithJournal(db.Open("a", nil)))...)
+				s := rig.NewService(t, append(c.options, host.WithJournal(db.Open("a", nil)))...)
 				rig.Attach(s.Host, "out", q)
 				s.Serve(t)
 				time.Sleep(4 * time.Second) // too short for a parked message to be retried
@@ -133,7 +133,7 @@ func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
 			sent <- time.Now()
 			return nil
 		}
-		s := rig.NewService(host.WithJournal(db.Open("a", nil)))
+		s := rig.NewService(t, host.WithJournal(db.Open("a", nil)))
 		rig.Attach(s.Host, "out", q)
 		s.Serve(t)
 		times := make([]time.Time, cap(sent))
@@ -173,7 +173,7 @@ func TestOutboxIsReadSoonAfterAnOccasionalWriteOfItsOwnHost(t *testing.T) {
 			return nil
 		}
 		o.Commit(rig.Dest("out", "events"), "makes the host the relay")
-		s := rig.NewService(host.WithJournal(j))
+		s := rig.NewService(t, host.WithJournal(j))
 		rig.Attach(s.Host, "out", q)
 		s.Serve(t)
 		<-sent
@@ -227,7 +227,7 @@ func TestDelayedOutboxMessageWaitsBehindAnEarlierOne(t *testing.T) {
 				if mode == "by key" {
 					options = append(options, host.WithOutboxOrderByKey())
 				}
-				s := rig.NewService(options...)
+				s := rig.NewService(t, options...)
 				rig.Attach(s.Host, "out", q)
 				s.Serve(t)
 				time.Sleep(time.Minute)
@@ -253,7 +253,7 @@ func TestFailingNameHoldsUpOnlyItsKeysUnderOrderAcrossNames(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				db, q, repair := memjournal.New(), rig.NewQueues(), time.Now().Add(20*time.Second)
 				o := rig.Outbox{T: t, DB: db}
-				s := rig.NewService(host.WithOutboxOrderAcrossNames(), host.WithJournal(db.Open("a", nil)))
+				s := rig.NewService(t, host.WithOutboxOrderAcrossNames(), host.WithJournal(db.Open("a", nil)))
 				rig.Attach(s.Host, "in", q)
 				q.SilentUntil = map[string]time.Time{"orders.paid": repair}
 				q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {

@@ -100,7 +100,7 @@ func (c *cutRelay) setCut(cut bool) {
 
 // start runs a replica, and publishes the message "0" so that this replica becomes the outbox relay.
 func (c *cutRelay) start(t *testing.T, db *memjournal.Database) {
-	s := rig.NewService(host.WithJournal(db.Open("old", c.noJournal.Failing(rig.AnyCall, errors.New("cut off")))))
+	s := rig.NewService(t, host.WithJournal(db.Open("old", c.noJournal.Failing(rig.AnyCall, errors.New("cut off")))))
 	s.Endpoint("out", host.Plugin{Name: "queues", InProcess: c}, nil)
 	s.Serve(t)
 	rig.Outbox{T: t, DB: db}.Commit(rig.Dest("out", "events"), "0")
@@ -108,7 +108,7 @@ func (c *cutRelay) start(t *testing.T, db *memjournal.Database) {
 }
 
 func startRelay(t *testing.T, db *memjournal.Database, q *rig.Queues, options ...host.Option) *rig.Service {
-	s := rig.NewService(append(options, host.WithJournal(db.Open("new", nil)))...)
+	s := rig.NewService(t, append(options, host.WithJournal(db.Open("new", nil)))...)
 	rig.Attach(s.Host, "out", q)
 	s.Serve(t)
 	return s

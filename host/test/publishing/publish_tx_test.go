@@ -14,7 +14,7 @@ import (
 )
 
 func TestPublishTxRunsMiddlewareAndChecksTheDestination(t *testing.T) {
-	q, s, tx := rig.NewQueues(), rig.NewService(), new(rig.RecordingTx)
+	q, s, tx := rig.NewQueues(), rig.NewService(t), new(rig.RecordingTx)
 	q.Publishing.MaxBytes = 100
 	p := host.To[string](s.Host, rig.Attach(s.Host, "out", q).To("events"), host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
@@ -50,7 +50,7 @@ func TestPublishTxWithoutAHostRefusesBadInput(t *testing.T) {
 }
 
 func TestMessagesForwardedForOneDeliveryHaveDifferentIDs(t *testing.T) {
-	q, s := rig.NewQueues(), rig.NewService()
+	q, s := rig.NewQueues(), rig.NewService(t)
 	q.Take(core.Message{Name: "in", Headers: core.Headers{{Name: core.IDHeader, Value: []byte("7")}}}, nil)
 	q.Replay("in")
 	e := rig.Attach(s.Host, "e", q)

@@ -87,7 +87,7 @@ func TestRefusedPublishWithRetriesTheMessage(t *testing.T) {
 	host.Handle(x.Mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 		attempts.Add(1)
 		return errors.Join(a.PublishWith(m, m.Value), b.PublishWith(m, m.Value))
-	}, host.Publishes(a, b), host.MaxAttempts(2), host.DeadLetterTo(x.Mem.To("dead")))
+	}, host.Publishes(a, b), host.MaxAttempts(2), rig.Every(time.Millisecond), host.DeadLetterTo(x.Mem.To("dead")))
 	x.Publish("orders", memory.Text("m"))
 	x.Serve(t)
 	if err := x.Wait(x.Ctx, "the dead letter", func(v memory.View) bool { return len(v.Published("dead")) == 1 }); err != nil {
@@ -145,7 +145,7 @@ func TestInvalidPublishWithFailsImmediately(t *testing.T) {
 	set := settings.Settings{}.With("orders", settings.Queue()).WithDestination("small", settings.Destination{MaxBytes: 3})
 	x := rig.NewExchange(t, set)
 	out, small, undeclared := host.To[[]byte](x.Host, x.Mem.To("out")), host.To[[]byte](x.Host, x.Mem.To("small")), host.To[[]byte](x.Host, x.Mem.To("undeclared"))
-	odd := host.To[func()](rig.NewService().Host, x.Mem.To("out")) // belongs to a host that never runs
+	odd := host.To[func()](host.New(), x.Mem.To("out")) // belongs to a host that never runs
 	kept := make(chan host.Incoming, 1)
 	var got []string
 	host.Handle(x.Mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -153,7 +153,6 @@ func TestInvalidPublishWithFailsImmediately(t *testing.T) {
 			small.PublishWith(m, []byte("four")),
 			undeclared.PublishWith(m, nil),
 			out.PublishWith(m, nil, host.WithTimeout(time.Second)),
-			out.PublishWith(m, nil, host.WithDelay(time.Second)),
 			out.PublishWith(m, nil, host.WithHeader("\xff", "")),
 			out.PublishWith(m, nil, host.WithOptions(map[string]int{"a": 1})),
 			out.PublishWith(m.Clone(), nil),
@@ -174,7 +173,6 @@ func TestInvalidPublishWithFailsImmediately(t *testing.T) {
 		"4 bytes of payload and headers exceed the destination's limit of 3",
 		"the subscription does not declare this destination; add the Publishes rule with this publisher to orders",
 		"WithTimeout is not supported by PublishWith",
-		"the destination cannot delay",
 		"is not UTF-8",
 		"options: a: is not a known field",
 		"the message is not being handled",
@@ -281,7 +279,7 @@ func TestExplainShowsTheDestinationsOfPublishWith(t *testing.T) {
 }
 
 func TestInvalidPublishesRuleFailsStartup(t *testing.T) {
-	s := rig.NewService()
+	s := rig.NewService(t)
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	for i, rules := range [][]host.Rule{
 		{host.Publishes()},

@@ -182,7 +182,7 @@ func TestRequestTimesOut(t *testing.T) {
 // When the plugin is killed, pending requests fail with MaybeSent. Requests work again after it restarts.
 func TestRequestsOfAKilledPlugin(t *testing.T) {
 	b := rig.NewProcesses(t)
-	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+	s := b.Service(t, host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 	mem := b.Attach(s.Host, "mem", b.Settings)
 	release := make(chan struct{})
 	var asked atomic.Int64

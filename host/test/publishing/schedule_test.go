@@ -339,7 +339,7 @@ func TestBadScheduleIsRefusedWithItsCause(t *testing.T) {
 		ctx, r := t.Context(), newScheduleRig(t, nil).handle(rig.Acks)
 		noJournal := newScheduleRig(t, nil)
 		noJournal.Wrap = nil
-		noJournal.handle(rig.Acks)
+		noJournal.handle(rig.Acks, publishDeadLetters)
 		publish := func(r *scheduleRig, opts ...host.SendOption) error {
 			_, err := r.later.Publish(ctx, nil, opts...)
 			return err

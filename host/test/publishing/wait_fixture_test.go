@@ -84,7 +84,11 @@ func (r *waitRig) begin(n int) {
 }
 
 func (r *waitRig) startHost() {
+	r.Lossy = r.wait.lossy
 	orders := r.Declare()
+	if r.wait.noJournal {
+		r.In.Defaults(publishDeadLetters)
+	}
 	out := rig.AttachMemory(r.Host, "out", r.out, settings.Settings{})
 	r.next, r.well = host.To[[]byte](r.Host, out.To("next")), host.To[[]byte](r.Host, out.To("well"))
 	host.Handle(orders, r.handle, r.wait.rules...)

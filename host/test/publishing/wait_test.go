@@ -23,6 +23,7 @@ import (
 type endlessWait struct {
 	source    func() core.Capabilities // returns the source's capabilities; nil selects a Kafka-like source
 	noJournal bool
+	lossy     bool
 	rules     []host.Rule
 	begin     func(*waitRig)
 	handle    stuckHandler // handles the stuck messages
@@ -60,12 +61,12 @@ var endlessWaits = map[string]endlessWait{
 		shows: "nothing", // TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts checks the log instead
 	},
 	"delayed copy in the journal": {
-		source: hosttest.Queue, rules: hourly(), handle: returning(rig.ErrBroken),
+		source: hosttest.Queue, rules: hourly(host.RetryTo(rig.Dest("in", "orders"))), handle: returning(rig.ErrBroken),
 		shows:   "1 waiting in the journal",
 		release: (*waitRig).fixAndRunNow, remove: (*waitRig).cancel,
 	},
 	"delayed copy in memory": {
-		source: hosttest.Queue, noJournal: true, rules: hourly(), handle: returning(rig.ErrBroken),
+		source: hosttest.Queue, noJournal: true, lossy: true, rules: hourly(), handle: returning(rig.ErrBroken),
 		shows: "1 waiting in memory",
 	},
 	"key behind a retry": {
@@ -318,7 +319,7 @@ func TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts(t *testing.T) {
 
 func TestUnconfirmedOwnershipStopsOnlySubscriptionsThatKeepOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, s := rig.NewFrozenQueues(), rig.NewService()
+		q, s := rig.NewFrozenQueues(), rig.NewService(t)
 		q.Source.Order = core.OrderTotal
 		q.Unconfirmed.Store(true)
 		in := s.Endpoint("in", host.Plugin{InProcess: q}, nil)
@@ -341,7 +342,7 @@ func TestPublishToASilentDestinationMovesToTheJournalAfterALapseOfOwnership(t *t
 		q := rig.NewFrozenQueues()
 		q.Source.Order = core.OrderTotal
 		q.SilentUntil = map[string]time.Time{"next": time.Now().Add(time.Hour)}
-		s := rig.NewService(host.WithJournal(memjournal.New().Open("only", nil)))
+		s := rig.NewService(t, host.WithJournal(memjournal.New().Open("only", nil)))
 		in := s.Endpoint("in", host.Plugin{InProcess: q}, nil)
 		host.Handle(in.Subscription("orders"), func(context.Context, *rig.RawMessage) error {
 			time.Sleep(15 * time.Second)

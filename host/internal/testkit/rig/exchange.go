@@ -53,7 +53,7 @@ func (x *Exchange) Settlements(t *testing.T, queue string) {
 func NewExchange(t *testing.T, set settings.Settings, opts ...host.Option) *Exchange {
 	t.Helper()
 	b := memtest.Broker(t)
-	s := NewService(opts...)
+	s := NewService(t, opts...)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
 	return &Exchange{b, s, AttachMemory(s.Host, "mem", b, set), ctx}

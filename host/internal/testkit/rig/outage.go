@@ -138,8 +138,19 @@ func refusing(status memory.PublishStatus, code core.FaultCode, transient bool) 
 	}
 }
 
-func NewOutage(t *testing.T, optional bool) *Outage {
-	o := &Outage{Service: NewService(host.WithConnectLimit(24 * time.Hour)), In: NewQueues(), Out: memtest.Broker(t)}
+// NewOutage returns an Outage with the defaults of [NewService]. optional makes the endpoint "out" optional.
+func NewOutage(t *testing.T, optional bool, opts ...host.Option) *Outage {
+	return newOutage(t, NewService(t, append(opts, host.WithConnectLimit(24*time.Hour))...), optional)
+}
+
+// NewOutageWithoutJournal returns an Outage whose dead letters go to the queue "dead" of In.
+func NewOutageWithoutJournal(t *testing.T) *Outage {
+	deadLetters := host.WithDefaults(host.DeadLetterTo(Dest("in", "dead")))
+	return newOutage(t, NewServiceWithoutJournal(deadLetters, host.WithConnectLimit(24*time.Hour)), false)
+}
+
+func newOutage(t *testing.T, s *Service, optional bool) *Outage {
+	o := &Outage{Service: s, In: NewQueues(), Out: memtest.Broker(t)}
 	o.Gate = &Gate{Transport: transport.New(transport.Dial(o.Out.Dial))}
 	o.Orders = Attach(o.Host, "in", o.In).Subscription("orders")
 	o.To = o.Endpoint("out", host.Plugin{InProcess: o.Gate, Optional: optional}, settings.Settings{Address: "in process"}).To("next")

@@ -25,8 +25,9 @@ type Processes struct {
 }
 
 // Service is like NewService, with start and connect timeouts long enough for a busy machine.
-func (b *Processes) Service(opts ...host.Option) *Service {
-	return NewService(append([]host.Option{
+func (b *Processes) Service(t *testing.T, opts ...host.Option) *Service {
+	t.Helper()
+	return NewService(t, append([]host.Option{
 		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
 	}, opts...)...)
 }
@@ -86,7 +87,8 @@ func NewProcesses(t *testing.T) *Processes {
 // Configure, so a test cannot inject a fault before that step.
 func OpenProcesses(t *testing.T, dir string) *Processes {
 	t.Helper()
+	broker := memtest.Start(t) // may build the plugin, which must not use up the timeout
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
-	return &Processes{Fixture: memtest.Start(t), Ctx: ctx, Dir: dir}
+	return &Processes{Fixture: broker, Ctx: ctx, Dir: dir}
 }

@@ -55,7 +55,7 @@ type FrozenQueues struct {
 }
 
 func (q *FrozenQueues) Serve(t *testing.T, h host.Handler[[]byte], rules ...host.Rule) *Service {
-	s := NewService()
+	s := NewService(t)
 	host.Handle(s.Endpoint("in", host.Plugin{InProcess: q}, nil).Subscription("orders"), h, rules...)
 	s.Serve(t)
 	t.Cleanup(q.Acks.Heal)

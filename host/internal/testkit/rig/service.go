@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -176,18 +177,30 @@ func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string)
 	}
 }
 
-// NewService is like [NewLosslessService], but makes every subscription lossy, so that it has only the
-// rules that the test gives it. opts must not include host.WithDefaults.
-func NewService(opts ...host.Option) *Service {
-	return NewLosslessService(append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+// NewService returns a host with the defaults that users have: a SQLite journal, and no [host.Lossy].
+// A journal in opts replaces that one. The host logs to a logtest.Log.
+func NewService(t *testing.T, opts ...host.Option) *Service {
+	t.Helper()
+	journaled := host.WithServiceDefaults(host.WithJournal(OpenSQLite(t)))
+	return NewServiceWithoutJournal(append(slices.Clone(opts), journaled)...)
 }
 
-// NewLosslessService returns a host that has the defaults of host.New, and logs to a logtest.Log.
-func NewLosslessService(opts ...host.Option) *Service {
+// NewLossyService returns a host for a test of the rules that apply under [host.Lossy]. It has no journal,
+// unless opts give it one. opts must not include host.WithDefaults.
+func NewLossyService(opts ...host.Option) *Service {
+	return NewServiceWithoutJournal(append([]host.Option{host.WithDefaults(host.Lossy())}, opts...)...)
+}
+
+// NewServiceWithoutJournal returns a host for a test of running without a journal.
+func NewServiceWithoutJournal(opts ...host.Option) *Service {
 	s := &Service{Log: &logtest.Log{}, Done: make(chan error, 1)}
 	s.Host = host.New(append([]host.Option{host.WithLogger(s.Log.Logger())}, opts...)...)
 	return s
 }
+
+// MemoryJournal returns a journal for a test that waits for many minutes or stores hundreds of messages one at
+// a time. SQLite makes such a test slow, with its polls and its writes to disk.
+func MemoryJournal() host.Journal { return memjournal.New().Open("only", nil).Alone() }
 
 // Attach adds an in-process endpoint backed by q.
 func Attach(h *host.Host, name string, q *Queues) *host.Endpoint {
