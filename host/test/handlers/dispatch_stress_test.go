@@ -31,6 +31,7 @@ type hostStorm struct {
 	t       *testing.T
 	b       *hosttest.Broker
 	h       *host.Host
+	db      *memjournal.Database // stays empty in a run without a journal
 	orders  *host.Subscription
 	choices string // the random choices, for failure messages
 
@@ -234,15 +235,27 @@ func (s *hostStorm) deliverWithFaults(kind string, service *hosttest.Service) {
 	}
 }
 
+// awaitParkedCopies waits until the refused copies are published. A host that exits by itself would leave
+// them in the journal.
+func (s *hostStorm) awaitParkedCopies() {
+	isParked := func(e host.JournalEntry) bool { return e.Failures > 0 }
+	for deadline := time.Now().Add(time.Hour); slices.ContainsFunc(s.db.Contents().Copies, isParked); time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			s.fault("a copy is still parked after an hour")
+			return
+		}
+	}
+}
+
 func (s *hostStorm) run(kind string, source core.Capabilities) {
 	limit := pick(s, 0, 100*time.Millisecond, 10*time.Second)
 	s.note("kind %s limit %v", kind, limit)
-	s.b = hosttest.NewBroker()
+	s.b, s.db = hosttest.NewBroker(), memjournal.New()
 	opts := []host.Option{
 		windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second),
 	}
 	if s.n(3) > 0 {
-		opts = append(opts, host.WithJournal(memjournal.New().Open("a", nil).Alone()))
+		opts = append(opts, host.WithJournal(s.db.Open("a", nil).Alone()))
 	} else {
 		s.note("without a journal")
 	}
@@ -263,6 +276,7 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 		s.b.Heal("orders")
 		s.b.Disconnect(s.t, "in") // redelivers the messages whose verdicts failed
 		service.Ready()
+		s.awaitParkedCopies()
 		s.b.CatchUp()
 		err = service.Ended()
 	case "stop":
