@@ -107,16 +107,16 @@ func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &recordingMeter{began: time.Now()}
 		q, far := rig.Counting(), rig.NewQueues()
-		q.Source.Requeue = core.RequeueDelayed // so that retries are nacks, and the broker's count applies
-		s := rig.NewService(t, host.WithMeter(g), host.WithRestartBackoff(time.Hour, time.Hour))
+		// With a journal, a delivery above the limit would get one last attempt.
+		s := rig.NewServiceWithoutJournal(host.WithMeter(g), host.WithRestartBackoff(time.Hour, time.Hour))
 		in := rig.Attach(s.Host, "in", q)
 		p := host.To[[]byte](s.Host, rig.Attach(s.Host, "far", far).To("x"))
-		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[struct{}]) error { return nil }, host.MaxAttempts(2))
+		host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[struct{}]) error { return nil }, host.MaxAttempts(2), host.DeadLetterTo(in.To("dead")))
 		s.Launch(t)
 		synctest.Wait()
 		q.Mu.Lock()
 		x := q.Queue("orders")
-		x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("{}")}, Count: 999}) // too high for restarts to explain
+		x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("{}")}, Count: 7})
 		q.Mu.Unlock()
 		q.Put("orders", "no JSON")
 		s.Crash("far")
@@ -133,9 +133,11 @@ func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 		}
 		want := []string{
 			"handled in/orders attempt 1: dead-letter decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): waited 0s, took 0s",
+			"published dead@in for dead letter: confirmed <nil>, 10 bytes, took 0s",
+			"published dead@in for dead letter: confirmed <nil>, 10 bytes, took 0s",
 			"published x@far for application: refused endpoint \"far\" is down, 3 bytes, took 0s",
 			"settled in/orders attempt 1: dead-letter decode JSON payload of 7 bytes: invalid character 'o' in literal null (expecting 'u'): dead-lettered, lost false, took 0s",
-			"settled in/orders attempt 1000: over its cap: dead-lettered, lost false, took 0s",
+			"settled in/orders attempt 8: over its cap: dead-lettered, lost false, took 0s",
 		}
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("events (-want +got):\n%s", d)
