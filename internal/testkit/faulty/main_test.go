@@ -8,10 +8,14 @@ import (
 
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	paralleltest.AtMost(4) // the cases mostly wait
+	leaktest.Main(m)
+}
 
 // run runs the given cases, or the whole suite if there are none. After the suite has inspected
 // the plugin, it calls the function prepared once for each case that it considers.
