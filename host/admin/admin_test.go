@@ -51,7 +51,7 @@ func newFixture(t *testing.T) *fixture {
 	must(t, err)
 	t.Cleanup(func() { store.Close() })
 
-	f := &fixture{t: t, journal: j, host: host.New(host.WithDefaults(host.Lossy()), hosttest.Logger(t))}
+	f := &fixture{t: t, journal: j, host: host.New(host.WithJournal(j), hosttest.Logger(t))}
 	f.orders = f.host.Endpoint("broker", hosttest.NewBroker().Plugin(hosttest.Queue()), nil).Subscription("orders")
 	host.Handle(f.orders, func(context.Context, *host.Message[[]byte]) error { return nil })
 	metrics := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})

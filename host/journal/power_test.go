@@ -38,7 +38,7 @@ func TestKeyEndsOnItsNewestValueAfterAPowerCut(t *testing.T) {
 	var failed bool
 	var written []string
 	start := func(dir string) *hosttest.Service {
-		h := host.New(host.WithJournal(openIn(t, dir)), broker.Replace(), hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+		h := host.New(host.WithJournal(openIn(t, dir)), broker.Replace(), hosttest.Logger(t))
 		prices := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("prices")
 		host.Handle(prices, func(_ context.Context, m *host.Message[[]byte]) error {
 			if !failed {

@@ -33,11 +33,11 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 	}
 	b := hosttest.NewBroker()
 	b.Source("orders", hosttest.Session())
-	h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(openAt(t, path)), host.WithDefaults(host.Lossy()))
+	h := host.New(windowtest.Automatic(b), hosttest.Logger(t), host.WithJournal(openAt(t, path)))
 	shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	host.Handle(shop.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 		return host.RetryAfter(time.Hour, nil)
-	})
+	}, host.RetryTo(shop.To("orders")))
 	hosttest.Start(t, h, b)
 	want := []string{"before"}
 	b.Handled(t, "orders", hosttest.Text(want[0]))

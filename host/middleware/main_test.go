@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
@@ -30,7 +31,7 @@ func bubble(t *testing.T, register func(s *service), test func(t *testing.T, s *
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		s := &service{broker: b, host: host.New(append(opts, host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t))...)}
+		s := &service{broker: b, host: host.New(append(opts, host.WithJournal(memjournal.New().Open("replica", nil)), windowtest.Automatic(b), hosttest.Logger(t))...)}
 		s.in = s.host.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 		register(s)
 		s.Service = hosttest.Start(t, s.host, b)

@@ -13,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -147,7 +146,7 @@ func TestConfirmLevelDependsOnFsync(t *testing.T) {
 
 func TestServiceMustSayWhereToRead(t *testing.T) {
 	s := newService(t, settings.Settings{})
-	s.Handle(s.in.Subscription("k"), servicetest.Always(nil), host.Lossy())
+	s.Handle(s.in.Subscription("k"), servicetest.Always(nil))
 	_, err := s.Check(t.Context())
 	if want := "add one of these lines:\n    options: {group: NAME} #"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want a refusal with %q", err, want)

@@ -40,13 +40,14 @@ func TestServiceWithAGroupRetriesWithoutCopies(t *testing.T) {
 			return host.Drop(nil)
 		}
 		return nil
-	}, host.MaxAttempts(5))
+	}, servicetest.QuickBackoff())
+	s.ExpectRoute(core.RetryNack)
 	s.Launch()
 	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(7)), "orders 1 1", "orders 1 2", "orders 1 3", "orders 1 4", "orders 2 2", "orders 2 3", "orders 3 3")
 	servicetest.Expect(t, "file", s.ended(), before...)
 	s.Log.ExpectNoWarnings(t)
 
-	s = newService(t, settings.Settings{Path: path})
+	s = s.successor()
 	s.Handle(s.read("orders", o), servicetest.Always(nil))
 	s.Launch()
 	servicetest.Expect(t, "file", s.ended(), before...)
@@ -59,7 +60,8 @@ func TestGroupRetriesWhileAnotherEndpointWrites(t *testing.T) {
 	writer := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	defer writer.end()
 	s := newService(t, settings.Settings{Path: path})
-	s.Handle(s.read("orders", settings.Subscription{Group: "billing", Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
+	s.Handle(s.read("orders", settings.Subscription{Group: "billing", Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), servicetest.QuickBackoff())
+	s.ExpectRoute(core.RetryNack)
 	s.Launch()
 	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(4)), "orders 1 1", "orders 1 2", "orders 2 1", "orders 2 2")
 	s.ended()
@@ -105,7 +107,7 @@ func TestGroupRedeliversUnackedRecordsAfterAPluginCrash(t *testing.T) {
 		}
 	}
 
-	s = newService(t, settings.Settings{Path: path})
+	s = s.successor()
 	s.Handle(s.read("orders", o), servicetest.Always(nil))
 	s.Launch()
 	s.ended()
@@ -165,7 +167,8 @@ func TestGroupHandlesARecordAtTheAttemptLimitOnce(t *testing.T) {
 			return host.Retry(nil)
 		}
 		return nil
-	}, host.MaxAttempts(3), host.Backoff(host.Constant(time.Millisecond)))
+	}, host.MaxAttempts(3), servicetest.QuickBackoff())
+	s.ExpectRoute(core.RetryNack)
 	s.Launch()
 	servicetest.Expect(t, "runs", sorted(s.AwaitRuns(3)), "orders 1 1", "orders 2 1", "orders 3 2")
 	s.ended()
@@ -177,12 +180,12 @@ func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 	for limit, want := range map[int][]string{3: {"dead 3 x"}, 5: {"dead 4 x", "dead 5 x"}} {
 		set, o := settings.Settings{Path: fileWith(t, "orders x")}, settings.Subscription{Group: "billing", Replay: true}
 		s := newService(t, set)
-		s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
+		s.Handle(s.read("orders", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(s.in.To("dead")))
 		s.Launch()
 		s.ExpectCleanExit()
 
-		s = newService(t, set)
-		s.Handle(s.read("dead", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(limit))
+		s = s.successor()
+		s.Handle(s.read("dead", o), servicetest.Always(host.Retry(nil)), host.MaxAttempts(limit), servicetest.QuickBackoff())
 		s.Launch()
 		s.ExpectCleanExit()
 		servicetest.Expect(t, "runs", s.Runs(), want...)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -53,9 +54,9 @@ func TestGracefulRestartsCostPrefetchedMessagesNoAttempt(t *testing.T) {
 	before := contents(t, path)
 	o := settings.Subscription{Group: "billing", Replay: true}
 	acked := map[string]bool{}
+	s := newService(t, settings.Settings{Path: path})
 	for range restarts {
 		release := make(chan struct{})
-		s := newService(t, settings.Settings{Path: path})
 		s.Handle(s.prefetch("orders", o), func(*host.Message[[]byte]) error {
 			<-release
 			return nil
@@ -74,9 +75,9 @@ func TestGracefulRestartsCostPrefetchedMessagesNoAttempt(t *testing.T) {
 		for _, r := range s.RemainingRuns() { // these handler runs began before shutdown
 			acked[r] = true
 		}
+		s = s.successor()
 	}
 
-	s := newService(t, settings.Settings{Path: path})
 	s.Handle(s.read("orders", o), servicetest.Always(nil), host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 	s.Launch()
 	for _, r := range s.AwaitRuns(records - len(acked)) {
@@ -117,7 +118,7 @@ func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 			// Use fake time. After the shutdown timeout, the plugin has very little time to save its position.
 			synctest.Test(t, func(t *testing.T) {
 				end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
-				s := newServiceOn(t, host.Plugin{InProcess: file.New(file.Polling)}, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
+				s := newServiceOn(t, servicetest.New(t, host.WithDrainLimit(tt.limit)), host.Plugin{InProcess: file.New(file.Polling)}, settings.Settings{Path: path})
 				host.Handle(s.prefetch("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
 					begun <- struct{}{}
 					if string(m.Value) == "1" {
@@ -152,7 +153,9 @@ func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 // serveUntilKilled serves a file with a handler that never returns, and prints when the
 // handler runs.
 func serveUntilKilled(path string) {
-	h := host.New(host.WithDefaults(host.Lossy()))
+	j, err := journal.Open(path + ".db")
+	check(err)
+	h := host.New(host.WithJournal(j))
 	in := h.Endpoint("in", host.Plugin{Name: "file", Path: os.Getenv(hostChild + "_PLUGIN")}, settings.Settings{Path: path})
 	host.Handle(in.Subscription("orders", host.Options(billing)), func(context.Context, *host.Message[[]byte]) error {
 		fmt.Println("received")

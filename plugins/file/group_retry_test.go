@@ -4,14 +4,12 @@ package file_test
 
 import (
 	"context"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -19,11 +17,11 @@ import (
 )
 
 // startFailingService starts a service whose group retries more records than the plugin's delay queue holds.
-func startFailingService(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, records uint64) {
+func startFailingService(t *testing.T, rules ...host.Rule) (s *service, records uint64) {
 	const n = pluginapi.DefaultMaxHeld + 2000
 	path := newPath(t)
 	recreateFile(t, path, n)
-	s = newService(t, settings.Settings{Path: path}, opts...)
+	s = newService(t, settings.Settings{Path: path})
 	host.Handle(s.read("orders", billing), func(context.Context, *host.Message[[]byte]) error {
 		return host.RetryAfter(time.Hour, nil)
 	}, rules...)
@@ -33,7 +31,7 @@ func startFailingService(t *testing.T, rules []host.Rule, opts ...host.Option) (
 
 func TestAFullDelayQueueIsReportedAndDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
-	s, _ := startFailingService(t, nil)
+	s, _ := startFailingService(t)
 	s.Eventually("health names the fix", func() bool {
 		h := s.Health()
 		return strings.Contains(h.Reason, "retry: local") && strings.Contains(h.Endpoints[0].Subscriptions[0].Reason, "LocalRetries")
@@ -52,12 +50,7 @@ func TestLocalRetriesInAJournalAreNotLimitedByTheDelayQueue(t *testing.T) {
 		t.Skip("needs more retries than the delay queue holds; make test runs it")
 	}
 	t.Parallel()
-	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = j.Close() })
-	s, records := startFailingService(t, []host.Rule{host.LocalRetries()}, host.WithJournal(j))
+	s, records := startFailingService(t, host.LocalRetries())
 	s.Eventually("every record waits in the journal", func() bool {
 		h := s.Health()
 		return h.Endpoints[0].Subscriptions[0].Counters.Retried == records && uint64(h.Waiting) == records

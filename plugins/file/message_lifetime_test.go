@@ -101,7 +101,7 @@ func writePatterned(t *testing.T, path string, n uint64, keys ...string) {
 // caught up. If keep is true, handlers retain their messages without copying, and check them later.
 func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 	log := &logtest.Log{}
-	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))), host.WithDefaults(host.Lossy()))
+	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))), servicetest.WithJournal(t))
 	in := h.Endpoint("in", p, settings.Settings{Path: path, BeaconInterval: 64 << 10})
 	var mu sync.Mutex
 	var kept []keptMessage
@@ -115,9 +115,9 @@ func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 		sub := in.Subscription(s.name, host.Options(settings.Subscription{Replay: true, Group: s.group}),
 			host.Window([]int{300, 3, 40, 7, 1}[i], []int64{0, 5000, 100_000, 0, 1}[i]))
 		want += int64(s.times * n)
-		rules := []host.Rule{host.RetryTo(in.To("again"))} // unused: these subscriptions never retry
+		var rules []host.Rule
 		if s.group != "" {
-			rules = []host.Rule{host.MaxAttempts(5), host.Workers(3)}
+			rules = []host.Rule{servicetest.QuickBackoff(), host.Workers(3)}
 		}
 		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
 			diff := checkPatterned(m.Name(), m.Value, m.Headers())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -24,21 +25,26 @@ type growth struct {
 	Dead int    // number of dead letters
 }
 
-// Each failed record appends one retry copy, or a dead letter at the attempt limit. Dead letters cause no
-// further records.
+// With RetryTo, each failed record appends one retry copy, or a dead letter at the attempt limit. Otherwise it
+// appends only a dead letter. Dead letters cause no further records.
 func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	const n = 10
 	for _, tt := range []struct {
-		name string
-		sub  settings.Subscription
-		want []growth // the expected result of each successive replay
+		name  string
+		sub   settings.Subscription
+		rules []host.Rule
+		want  []growth // the expected result of each successive replay
 	}{
-		{"replay", settings.Subscription{Replay: true}, []growth{
+		{"local retries", settings.Subscription{Replay: true}, nil, []growth{
+			{Runs: [4]int{n, n, n}, Held: [3]int{n}, Dead: n},
+			{Runs: [4]int{n, n, n}, Held: [3]int{n}, Dead: 2 * n},
+		}},
+		{"copies", settings.Subscription{Replay: true}, []host.Rule{host.RetryTo(core.Destination{Name: "k"})}, []growth{
 			{Runs: [4]int{n}, Held: [3]int{n, n}},
 			{Runs: [4]int{n, n}, Held: [3]int{n, 2 * n, n}},
 			{Runs: [4]int{n, 2 * n, n}, Held: [3]int{n, 3 * n, 3 * n}, Dead: n},
 		}},
-		{"group", settings.Subscription{Replay: true, Group: "g"}, []growth{
+		{"group", settings.Subscription{Replay: true, Group: "g"}, nil, []growth{
 			{Runs: [4]int{n, n, n}, Held: [3]int{n}, Dead: n},
 			{Held: [3]int{n}, Dead: n},
 		}},
@@ -49,11 +55,11 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 				records = append(records, fmt.Sprintf("k %d", i+1))
 			}
 			path := fileWith(t, records...)
+			s := newService(t, settings.Settings{Path: path})
 			for run, want := range tt.want {
 				var got growth
-				s := newService(t, settings.Settings{Path: path, ExistingOnly: true})
 				s.Handle(s.prefetch("k", tt.sub), servicetest.Always(host.Retry(errors.New("no"))),
-					host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dlq")))
+					append(tt.rules, host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(s.in.To("dlq")))...)
 				s.Launch()
 				if err := s.Wait(); err != nil {
 					t.Fatalf("run %d ended with %v\n%s", run+1, err, s.Log)
@@ -80,6 +86,7 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("run %d (-want +got):\n%s", run+1, diff)
 				}
+				s = s.successor()
 			}
 		})
 	}
@@ -118,7 +125,8 @@ func TestReplayReportsItsUnreadCopies(t *testing.T) {
 	// The second run reads the three copies too, and dead-letters them.
 	for range 2 {
 		s := newService(t, settings.Settings{Path: path})
-		s.Handle(s.prefetch("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.DeadLetterTo(s.in.To("dead")))
+		s.Handle(s.prefetch("k", settings.Subscription{Replay: true}), servicetest.Always(host.Retry(nil)),
+			host.MaxAttempts(2), servicetest.QuickBackoff(), host.RetryTo(s.in.To("k")), host.DeadLetterTo(s.in.To("dead")))
 		s.Handle(s.read("other", settings.Subscription{Replay: true}), servicetest.Always(nil))
 		s.Launch()
 		s.ExpectCleanExit()

@@ -39,17 +39,31 @@ func pluginPath(t *testing.T) string {
 // new one.
 func newService(t *testing.T, set settings.Settings, opts ...host.Option) *service {
 	t.Helper()
-	return newServiceOn(t, host.Plugin{Name: "file", Path: pluginPath(t)}, set, opts...)
+	return newServiceOn(t, servicetest.New(t, opts...), asProcess(t), set)
 }
 
-// newServiceOn is like newService, but uses the given plugin.
-func newServiceOn(t *testing.T, plugin host.Plugin, set settings.Settings, opts ...host.Option) *service {
+// newLossyService is like newService, for a test of the rules of a lossy subscription without a journal.
+func newLossyService(t *testing.T, set settings.Settings) *service {
+	t.Helper()
+	return newServiceOn(t, servicetest.NewLossy(t), asProcess(t), set)
+}
+
+// successor returns the service that replaces s after a restart.
+func (s *service) successor() *service {
+	s.t.Helper()
+	return newServiceOn(s.t, s.Successor(), asProcess(s.t), settings.Settings{Path: s.path})
+}
+
+func asProcess(t *testing.T) host.Plugin { return host.Plugin{Name: "file", Path: pluginPath(t)} }
+
+// newServiceOn is like newService, but uses the given host and plugin.
+func newServiceOn(t *testing.T, h *servicetest.Service, plugin host.Plugin, set settings.Settings) *service {
 	t.Helper()
 	if set.Path == "" {
 		set.Path = newPath(t)
 	}
 	s := &service{
-		Service: servicetest.New(t, opts...), t: t, path: set.Path,
+		Service: h, t: t, path: set.Path,
 		publishers: map[string]*host.Publisher[core.Message]{},
 	}
 	s.in = s.Endpoint("in", plugin, set)

@@ -46,7 +46,7 @@ func TestSettlementWithoutAGroup(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newService(t, settings.Settings{})
+			s := newLossyService(t, settings.Settings{})
 			s.publishes("k")
 			var rules []host.Rule
 			if tt.attempts > 0 {
@@ -69,7 +69,7 @@ func TestSettlementWithoutAGroup(t *testing.T) {
 
 func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 	t.Parallel()
-	s := newService(t, settings.Settings{EndWithEOS: true})
+	s := newLossyService(t, settings.Settings{EndWithEOS: true})
 	s.publishes("k")
 	s.Handle(s.read("k", fromEnd), func(*host.Message[[]byte]) error {
 		s.Cancel()
@@ -85,7 +85,7 @@ func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 	t.Parallel()
 	const d = 300 * time.Millisecond
-	s := newService(t, settings.Settings{Path: fileWith(t, "k x")})
+	s := newLossyService(t, settings.Settings{Path: fileWith(t, "k x")})
 	s.Handle(s.read("k", settings.Subscription{Replay: true}), servicetest.Always(host.RetryAfter(d, nil)))
 	s.Launch()
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "k 1 x")
@@ -94,7 +94,7 @@ func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 	if took := time.Since(s.LaunchedAt); took < d {
 		t.Errorf("the host ended after %v", took)
 	}
-	next := newService(t, settings.Settings{Path: s.path})
+	next := s.successor()
 	next.Handle(next.read("k", settings.Subscription{Replay: true}), servicetest.Always(nil))
 	next.Launch()
 	servicetest.Expect(t, "runs", next.AwaitRuns(2), "k 1 x", "k 2 x")
@@ -126,7 +126,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 			t.Errorf("attempt %d has the sequence %s", m.Attempt(), v)
 		}
 		return host.Retry(nil)
-	}, host.MaxAttempts(2))
+	}, host.MaxAttempts(2), servicetest.QuickBackoff(), host.RetryTo(s.in.To("k")))
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "k 1 x", "k 2 x")
 	servicetest.Expect(t, "file", s.stop(), "k first", "k x Stream-Sequence=77 a=b", "k x stream-sequence=2 a=b x-ruststream-retry-count=1")
@@ -134,7 +134,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 
 // The original message fits within MaxBytes, but its retry copy does not.
 func TestCopyBeyondMaxBytesIsLoggedAsLost(t *testing.T) {
-	s := newService(t, settings.Settings{MaxBytes: 1024})
+	s := newLossyService(t, settings.Settings{MaxBytes: 1024})
 	s.publishes("k")
 	s.Handle(s.read("k", fromEnd), servicetest.Always(host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()

@@ -75,14 +75,14 @@ func TestPublishToAPausedSubscription(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = errors.Join(r.Close(), w.Close(), null.Close()) }() // the test is over, so the errors do not matter
-	h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
+	h := host.New(hosttest.Logger(t), servicetest.WithJournal(t))
 	e := h.Endpoint("p", host.Plugin{Name: "pipe", InProcess: pipe.New(), Stdio: &host.Stdio{In: r, Out: null}}, settings.Settings{Loopback: true})
 	sub, own := e.Subscription("x"), host.To[string](h, e.To("x"))
 	handled := make(chan string, 3)
 	host.Handle(sub, func(_ context.Context, m *host.Message[string]) error {
 		handled <- m.Value
 		return nil
-	}, host.MaxAttempts(2))
+	})
 	s := hosttest.Start(t, h)
 	for round, want := range []string{"a", "b", "c"} {
 		if round != 1 { // the middle round runs without a pause

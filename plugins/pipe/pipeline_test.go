@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -74,12 +75,11 @@ func (s *stage) begin(files ...*os.File) {
 // forwarding returns a service file that forwards messages between two keys, using the given pipe settings.
 func forwarding(from, to, set string) string {
 	return fmt.Sprintf(`
-defaults: {lossy: true}
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {%s}}
 subscriptions:
-  - {from: pipe, name: %s, forward: {to: pipe, name: %s}, retry_to: {to: pipe, name: %s}}
-`, set, from, to, from)
+  - {from: pipe, name: %s, forward: {to: pipe, name: %s}}
+`, set, from, to)
 }
 
 // plainFilter is a service file that copies plain input lines to plain output.
@@ -133,7 +133,7 @@ func TestChain(t *testing.T) {
 
 // Through a lossy service, valid lines arrive unchanged. Each invalid line logs one warning with its number.
 func TestLineSyntax(t *testing.T) {
-	s := newStage(t, forwarding("k", "out", ""))
+	s := newStage(t, forwarding("k", "out", "")+"defaults: {lossy: true, retry: local}\n")
 	s.Stdin = strings.NewReader("\xef\xbb\xbf[k] with a mark\n\n[x\n[k | x] bad\n[k | 1 | 2 | 3] bad\n[k] crlf\r\n[k] a | b ] c\n[k] \x00 nul\n[k] \xff\n[1,2]\n")
 	var out bytes.Buffer
 	s.Stdout = &out
@@ -161,14 +161,14 @@ func TestNobodyElseHoldsThePipes(t *testing.T) {
 	const lines = 1000
 	b := memtest.Start(t)
 	file := fmt.Sprintf(`
-defaults: {lossy: true}
+journal: {path: %q}
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: {address: %s}}
 subscriptions:
-  - {from: pipe, name: orders, forward: {to: mem, name: orders}, retry_to: {to: pipe, name: orders}}
+  - {from: pipe, name: orders, forward: {to: mem, name: orders}}
   - {from: mem, name: back, forward: {to: pipe, name: back}}
-`, b.Address)
+`, filepath.Join(t.TempDir(), "journal.db"), b.Address)
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
 	s := newStage(t, file)

@@ -106,11 +106,10 @@ func TestNeverRestarted(t *testing.T) {
 	inR, inW := pipes(t)
 	began := filepath.Join(t.TempDir(), "began")
 	s := newStage(t, fmt.Sprintf(`
-defaults: {lossy: true}
 endpoints:
   pipe: {transport: pipe, stdio: true}
 subscriptions:
-  - {from: pipe, name: k, workers: 3, exec: {command: [sh, -c, "echo x >> %s; exec sleep 60"]}, retry_to: {to: pipe, name: k}}
+  - {from: pipe, name: k, workers: 3, exec: {command: [sh, -c, "echo x >> %s; exec sleep 60"]}}
 `, began), "--drain-limit", "200ms")
 	s.Stdin = inR
 	s.begin(inR)

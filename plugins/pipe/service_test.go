@@ -34,6 +34,12 @@ func newService(t *testing.T, set settings.Settings) *service {
 	return attach(t, servicetest.New(t), set)
 }
 
+// newLossyService is like newService, for a test of the rules of a lossy subscription without a journal.
+func newLossyService(t *testing.T, set settings.Settings) *service {
+	t.Helper()
+	return attach(t, servicetest.NewLossy(t), set)
+}
+
 // attach is like newService, for a given host.
 func attach(t *testing.T, h *servicetest.Service, set settings.Settings) *service {
 	t.Helper()

@@ -20,6 +20,21 @@ import (
 
 var loopback = settings.Settings{Loopback: true}
 
+func TestFailedLineIsRetriedLocallyAndStored(t *testing.T) {
+	s := newService(t, settings.Settings{})
+	s.Handle(s.key, servicetest.Always(errors.New("failed")), host.MaxAttempts(3), servicetest.QuickBackoff())
+	s.Launch()
+	s.feed("[k] x\n")
+	err := s.Wait()
+	got, _ := errors.AsType[*host.FailedLinesError](err)
+	if diff := cmp.Diff(&host.FailedLinesError{DeadLettered: 1}, got); diff != "" {
+		t.Errorf("the host ended with %v: %s\n%s", err, diff, s.Log)
+	}
+	servicetest.Expect(t, "runs", s.Runs(), "k 1 x", "k 2 x", "k 3 x")
+	servicetest.Expect(t, "output", <-s.read)
+	servicetest.Expect(t, "dead letters", s.DeadLetters(), "k x")
+}
+
 // A pipe has no acks, so the only effect of settling a message is the lines that get printed. At the end of
 // the input, the host exits once those lines are printed.
 func TestSettlement(t *testing.T) {
@@ -39,7 +54,7 @@ func TestSettlement(t *testing.T) {
 		{name: "dead letter", result: host.Retry(nil), attempts: 1, deadLetter: true, printed: []string{copied("q", "x", 7, 1)}, logged: "L-CAP-DL"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newService(t, settings.Settings{})
+			s := newLossyService(t, settings.Settings{})
 			rules := []host.Rule{host.RetryTo(s.in.To("k"))}
 			if tt.attempts > 0 {
 				rules = append(rules, host.MaxAttempts(tt.attempts))
@@ -59,7 +74,7 @@ func TestSettlement(t *testing.T) {
 
 func TestShutdownPrintsDelayedCopy(t *testing.T) {
 	t.Parallel()
-	s := newService(t, settings.Settings{})
+	s := newLossyService(t, settings.Settings{})
 	s.Handle(s.key, func(*host.Message[[]byte]) error {
 		s.Cancel()
 		return host.RetryAfter(300*time.Millisecond, nil)
@@ -77,10 +92,10 @@ func TestAttemptCountCrossesProcesses(t *testing.T) {
 	outR, outW := pipes(t)
 	first := newServiceOn(t, servicetest.New(t), settings.Settings{}, inR, midW)
 	first.stdin = inW
-	first.Handle(first.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(first.in.To("k")))
+	first.Handle(first.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), servicetest.QuickBackoff(), host.RetryTo(first.in.To("k")))
 	second := newServiceOn(t, servicetest.New(t), settings.Settings{}, midR, outW)
 	second.collect(outR)
-	second.Handle(second.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(second.in.To("k")))
+	second.Handle(second.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), servicetest.QuickBackoff(), host.RetryTo(second.in.To("k")))
 	second.Launch()
 	first.Launch()
 	first.feed("[k] x\n")
@@ -97,7 +112,7 @@ func TestAttemptCountCrossesProcesses(t *testing.T) {
 }
 
 func TestLoopbackWaitsForDelayedCopy(t *testing.T) {
-	s := newService(t, loopback)
+	s := newLossyService(t, loopback)
 	s.Handle(s.key, servicetest.Always(host.RetryAfter(100*time.Millisecond, nil)), host.MaxAttempts(2))
 	if out := s.run("[k] x\n"); len(out) != 0 {
 		t.Errorf("printed %q", out)
@@ -114,7 +129,7 @@ func TestLoopbackWaitsForDelayedCopy(t *testing.T) {
 // must wait for all their retries before it exits.
 func TestEveryMessageFails(t *testing.T) {
 	const lines, attempts = 1500, 3
-	s := newService(t, loopback)
+	s := newLossyService(t, loopback)
 	s.Handle(s.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(attempts))
 	s.Launch()
 	var in strings.Builder
@@ -143,7 +158,7 @@ func TestEveryMessageFails(t *testing.T) {
 
 // A pipe cannot redeliver a line that a handler leaves, and a dead letter can be refused.
 func TestLostLinesFailTheRun(t *testing.T) {
-	s := attach(t, servicetest.NewLossless(t), settings.Settings{PlainOutput: true})
+	s := attach(t, servicetest.NewWithoutJournal(t), settings.Settings{PlainOutput: true})
 	s.Handle(s.key, func(m *host.Message[[]byte]) error {
 		if string(m.Value) == "left" {
 			return host.Leave()
@@ -161,7 +176,7 @@ func TestLostLinesFailTheRun(t *testing.T) {
 }
 
 func TestRetryThatPlainOutputCannotPrintBecomesADeadLetter(t *testing.T) {
-	s := attach(t, servicetest.NewLossless(t), settings.Settings{PlainOutput: true})
+	s := attach(t, servicetest.NewWithoutJournal(t), settings.Settings{PlainOutput: true})
 	toOutput := func(core.Message, uint64) (core.Destination, error) { return s.in.To("again"), nil }
 	s.Handle(s.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(2), host.RetryToFunc(toOutput), host.DeadLetterTo(s.in.To("dead")))
 	s.Launch()

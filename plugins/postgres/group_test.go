@@ -5,6 +5,7 @@
 package postgres_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	pgtest "github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -23,7 +26,11 @@ const statusQuery = "SELECT topic, group_name, messages FROM status ORDER BY 1, 
 
 // serve starts a host that subscribes to the fixture's topic with the given handler.
 func (f *fixture) serve(o options, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *servicetest.Service {
-	s := servicetest.New(f.T)
+	return f.serveOn(servicetest.New(f.T), o, handle, rules...)
+}
+
+// serveOn is like the method serve, for a given host.
+func (f *fixture) serveOn(s *servicetest.Service, o options, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *servicetest.Service {
 	in := s.Endpoint("in", host.Plugin{InProcess: postgres.New()}, f.settings)
 	s.Handle(in.Subscription("t", host.Options(o)), handle, rules...)
 	s.Start()
@@ -78,7 +85,11 @@ func TestKeepOrderHoldsAcrossHosts(t *testing.T) {
 	}
 	var hosts []*servicetest.Service
 	for range 2 {
-		hosts = append(hosts, f.serve(options{Group: "g", Lease: longLease}, handle, host.Workers(4), host.ByKey(), host.KeepOrder()))
+		shared, err := pgjournal.Open(t.Context(), pgtest.Pool(t, f.url()), "shop")
+		check(t, err)
+		t.Cleanup(func() { check(t, shared.Close(context.Background())) })
+		hosts = append(hosts, f.serveOn(servicetest.New(t, host.WithJournal(shared)), options{Group: "g", Lease: longLease}, handle,
+			host.Workers(4), host.ByKey(), host.KeepOrder(), servicetest.QuickBackoff()))
 	}
 	published := 0
 	waittest.Until(t, "both hosts have had enough messages", func() bool {
@@ -87,6 +98,7 @@ func TestKeepOrderHoldsAcrossHosts(t *testing.T) {
 		return published >= perKey && len(hosts[0].Runs()) > 0 && len(hosts[1].Runs()) > 0
 	})
 	f.awaitRows(statusQuery, "(t,g,0)")
+	f.awaitRows("SELECT count(*) FROM longshore.entries", "(0)")
 	mu.Lock()
 	defer mu.Unlock()
 	for key, got := range handled {

@@ -23,8 +23,8 @@ import (
 var restartRules = map[string][]host.Rule{
 	"one-worker": {},
 	"workers":    {host.Workers(2)},
-	"by-key":     {host.Workers(2), host.ByKey()},
-	"batch":      {host.Workers(2), host.ByKey()},
+	"by-key":     {host.Workers(2), host.ByKey(), host.AllowReordering()},
+	"batch":      {host.Workers(2), host.ByKey(), host.AllowReordering()},
 	"keep-order": {host.Workers(2), host.ByKey(), host.KeepOrder()},
 	"key-func": {host.Workers(2), host.KeepOrder(), host.ByKeyFunc(func(m core.Message) string {
 		return string(m.Payload[:1])

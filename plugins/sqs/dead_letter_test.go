@@ -32,7 +32,7 @@ func TestHostWithNoPlaceForDeadLettersNeedsARedrivePolicy(t *testing.T) {
 
 	t.Run("without one, startup fails before it receives a message", func(t *testing.T) {
 		t.Parallel()
-		f := fixtureOf(t, servicetest.NewLossless(t))
+		f := fixtureOf(t, servicetest.NewWithoutJournal(t))
 		name, url := f.queue("", nil)
 		prepare(t, f, name, url)
 		f.ExpectRefused(name, "DeadLetterTo", "there is no place for dead letters")
@@ -42,7 +42,7 @@ func TestHostWithNoPlaceForDeadLettersNeedsARedrivePolicy(t *testing.T) {
 
 	t.Run("with one, an undecodable message goes to the dead-letter queue", func(t *testing.T) {
 		t.Parallel()
-		f := fixtureOf(t, servicetest.NewLossless(t))
+		f := fixtureOf(t, servicetest.NewWithoutJournal(t))
 		dead, deadURL := f.queue("", nil)
 		name, url := f.queue("", moto.Redrive(dead, 1000)) // SQS itself would not move the message during the test
 		prepare(t, f, name, url)

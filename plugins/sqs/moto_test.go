@@ -9,15 +9,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/moto"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -37,7 +36,7 @@ type fixture struct {
 	aws *host.Endpoint
 }
 
-// newFixture returns a fixture with a lossy host, and makes the test parallel.
+// newFixture returns a fixture, and makes the test parallel.
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
 	return fixtureOf(t, servicetest.New(t))
@@ -161,16 +160,31 @@ func TestTopicReachesItsQueueWithAndWithoutAnEnvelope(t *testing.T) {
 	}
 }
 
-func TestFailingMessageEndsInTheQueueOfTheRedrivePolicy(t *testing.T) {
+func TestFailingMessageIsRetriedLocallyAndStored(t *testing.T) {
 	eachKind(t, func(t *testing.T, suffix string) {
 		f := newFixture(t)
+		name, _ := f.queue(suffix, nil)
+		f.Handle(f.aws.Subscription(name), servicetest.Always(errors.New("no")), host.MaxAttempts(2), servicetest.QuickBackoff())
+		send := f.sender(name)
+		f.ExpectRoute(core.RetryLocal)
+		f.start()
+		send("a", host.WithKey("k"))
+		servicetest.Expect(t, "attempts", f.AwaitRuns(2), name+" 1 a", name+" 2 a")
+		servicetest.Expect(t, "dead letters", f.DeadLetters(), name+" a")
+	})
+}
+
+func TestFailingMessageEndsInTheQueueOfTheRedrivePolicyWithoutAJournal(t *testing.T) {
+	eachKind(t, func(t *testing.T, suffix string) {
+		t.Parallel()
+		f := fixtureOf(t, servicetest.NewWithoutJournal(t))
 		dead, _ := f.queue(suffix, nil)
 		movedBySQS, _ := f.queue(suffix, moto.Redrive(dead, 2))
 		rejected, _ := f.queue(suffix, moto.Redrive(dead, 5))
 		fail := servicetest.Always(errors.New("no"))
 		f.Handle(f.aws.Subscription(movedBySQS), fail)
 		f.Handle(f.aws.Subscription(rejected), fail, host.MaxAttempts(2))
-		expect := f.collect(f.aws.Subscription(dead))
+		expect := f.collect(f.aws.Subscription(dead), host.Lossy()) // this queue has no redrive policy
 		senders := map[string]func(string, ...host.SendOption){movedBySQS: f.sender(movedBySQS), rejected: f.sender(rejected)}
 		f.start()
 		for name, send := range senders {
@@ -182,11 +196,7 @@ func TestFailingMessageEndsInTheQueueOfTheRedrivePolicy(t *testing.T) {
 }
 
 func TestDelaysThatSQSLacksWaitInTheJournal(t *testing.T) {
-	t.Parallel()
-	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
-	check(t, err)
-	f := fixtureOf(t, servicetest.NewLossless(t, host.WithJournal(j)))
-	f.CloseAtExit(j)
+	f := newFixture(t)
 	ordered, _ := f.queue(".fifo", nil)
 	plain, url := f.queue("", nil)
 	expect := f.collect(f.aws.Subscription(ordered))

@@ -116,7 +116,7 @@ func TestMultipartHandlerRepliesWithFrames(t *testing.T) {
 	rpc := guideEndpoint(t, s, framed(settings.FramingMultipart, binds(settings.PatternRPC, anyPort)))
 	host.HandleReply(rpc.Subscription("swap"), func(_ context.Context, m *host.Message[[][]byte]) ([][]byte, error) {
 		return [][]byte{m.Value[1], m.Value[0]}, nil
-	}, host.RetryTo(guideQueue(t, s).To("again")))
+	})
 	s.Start()
 	req := libzmq.Start(t).Open("REQ", libzmq.Options{Connect: rpc.Addresses(), Set: map[string]int{"REQ_CORRELATE": 1}})
 	req.Send("Hello", "\xff")

@@ -63,12 +63,6 @@ func guideEndpoint(t *testing.T, s *servicetest.Service, set settings.Settings) 
 	return s.Endpoint("in", host.Plugin{Name: "zmq", Path: pluginPath(t)}, set)
 }
 
-// guideQueue attaches a bound queue that receives the service's retries.
-func guideQueue(t *testing.T, s *servicetest.Service) *host.Endpoint {
-	t.Helper()
-	return s.Endpoint("again", host.Plugin{Name: "zmq", Path: pluginPath(t)}, settings.Settings{Pattern: settings.PatternQueue, Bind: anyPort})
-}
-
 func TestGuideSend(t *testing.T) {
 	s := servicetest.New(t)
 	jobs := guideEndpoint(t, s, settings.Settings{Pattern: settings.PatternQueue, Bind: anyPort})
@@ -76,7 +70,7 @@ func TestGuideSend(t *testing.T) {
 	s.Handle(jobs.Subscription("jobs"), func(m *host.Message[[]byte]) error {
 		got <- m.Clone().Headers()
 		return nil
-	}, host.MaxAttempts(2))
+	})
 	s.Start()
 	guidePeer(t, "send.py", jobs.Addresses()[0])
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), `jobs 1 {"id": 7}`)
@@ -87,14 +81,12 @@ func TestGuideSend(t *testing.T) {
 func TestGuideRawQueueCountsAttempts(t *testing.T) {
 	s := servicetest.New(t)
 	jobs := guideEndpoint(t, s, framed(settings.FramingRaw, binds(settings.PatternQueue, anyPort)))
-	s.Handle(jobs.Subscription("jobs"), servicetest.Always(errHandler), host.MaxAttempts(2))
+	s.Handle(jobs.Subscription("jobs"), servicetest.Always(errHandler), host.MaxAttempts(2), servicetest.QuickBackoff(), host.RetryTo(jobs.To("jobs")))
 	s.Start()
 	guidePeer(t, "zmq.md", jobs.Addresses()[0])
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), `jobs 1 {"id": 7}`, `jobs 2 {"id": 7}`)
 	s.Stop()
-	if s.Log.CountCode("L-CAP-RJ") != 1 {
-		t.Errorf("the attempt limit was not reached:\n%s", s.Log)
-	}
+	servicetest.Expect(t, "dead letters", s.DeadLetters(), `jobs {"id": 7}`)
 }
 
 func TestGuideWork(t *testing.T) {
@@ -135,9 +127,7 @@ func TestGuidePublish(t *testing.T) {
 	address := guideSocket(t)
 	s := servicetest.New(t)
 	press := guideEndpoint(t, s, settings.Settings{Pattern: settings.PatternFanOut, Connect: []string{address}})
-	elsewhere := guideQueue(t, s)
-	s.Handle(press.Subscription("sport."), servicetest.Always(nil), host.MaxAttempts(2), host.RetryTo(elsewhere.To("again")))
-	s.Handle(elsewhere.Subscription("again"), servicetest.Always(nil), host.MaxAttempts(2))
+	s.Handle(press.Subscription("sport."), servicetest.Always(nil))
 	p := guidePeer(t, "publish.py", address)
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "sport.chess 1 a draw", "sport.chess 1 a draw")
@@ -160,9 +150,7 @@ zmq.proxy(x, y)
 	p.Expect("there")
 	reader := servicetest.New(t)
 	news := guideEndpoint(t, reader, settings.Settings{Pattern: settings.PatternFanOut, Connect: []string{out}})
-	again := guideQueue(t, reader)
-	reader.Handle(news.Subscription("sport."), servicetest.Always(nil), host.MaxAttempts(2), host.RetryTo(again.To("again")))
-	reader.Handle(again.Subscription("again"), servicetest.Always(nil), host.MaxAttempts(2))
+	reader.Handle(news.Subscription("sport."), servicetest.Always(nil))
 	reader.Start()
 	writer := servicetest.New(t)
 	press := guideEndpoint(t, writer, settings.Settings{Pattern: settings.PatternFanOut, Connect: []string{in}})
@@ -187,11 +175,9 @@ func guideBank(t *testing.T) (s *servicetest.Service, address string) {
 	type answer struct{ Rate float64 }
 	s = servicetest.New(t)
 	bank := guideEndpoint(t, s, settings.Settings{Pattern: settings.PatternRPC, Bind: anyPort})
-	failed := guideQueue(t, s)
 	host.HandleReply(bank.Subscription("rates"), func(_ context.Context, m *host.Message[question]) (answer, error) {
 		return answer{map[question]float64{{"EUR", "USD"}: 1.25, {"EUR", "SEK"}: 11}[m.Value]}, nil
-	}, host.MaxAttempts(2), host.RetryTo(failed.To("rates")))
-	s.Handle(failed.Subscription("rates"), servicetest.Always(nil), host.MaxAttempts(2))
+	})
 	s.Start()
 	return s, bank.Addresses()[0]
 }

@@ -26,8 +26,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if address, plugin, ok := strings.Cut(os.Getenv(hostChild), " "); ok {
-		serveUntilKilled(address, plugin)
+	if args := strings.Split(os.Getenv(hostChild), "\n"); len(args) == 3 {
+		serveUntilKilled(args[0], args[1], args[2])
 		return
 	}
 	leaktest.Main(m)

@@ -46,8 +46,7 @@ func (s *service) expectTwoReconnects() {
 func testSubscriptionReconnects(t *testing.T, p peerFactory) {
 	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, from source) {
 		s := newService(t, p, from)
-		other := s.attach("other", binds(settings.PatternQueue, anyPort)) // only a destination for retries; nothing subscribes to it
-		s.handleWith(host.Leave(), host.RetryTo(other.To("t")))
+		s.handleWith(nil)
 		s.begin()
 		for i := range 3 {
 			if i > 0 {

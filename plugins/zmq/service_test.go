@@ -64,9 +64,20 @@ func (s *service) attach(name string, set settings.Settings) *host.Endpoint {
 }
 
 // newService returns a service without a handler. If the subscription dials, its peer is already listening.
-func newService(t *testing.T, p peerFactory, from source, opts ...host.Option) *service {
+func newService(t *testing.T, p peerFactory, from source) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t, opts...), t: t, p: p, from: from}
+	return newServiceOn(t, servicetest.New(t), p, from)
+}
+
+// newLossyService is like newService, for a test of the rules of a lossy subscription without a journal.
+func newLossyService(t *testing.T, p peerFactory, from source, opts ...host.Option) *service {
+	t.Helper()
+	return newServiceOn(t, servicetest.NewLossy(t, opts...), p, from)
+}
+
+func newServiceOn(t *testing.T, h *servicetest.Service, p peerFactory, from source) *service {
+	t.Helper()
+	s := &service{Service: h, t: t, p: p, from: from}
 	set := binds(from.pattern, anyPort)
 	if !from.binds {
 		s.sender = p.open(t, from.peerKind, peerOptions{bind: heldPort(t)})
@@ -77,11 +88,10 @@ func newService(t *testing.T, p peerFactory, from source, opts ...host.Option) *
 	return s
 }
 
-// withOther is like newService, but adds the endpoint "other" and a peer that receives from it.
-func withOther(t *testing.T, p peerFactory, from source) *service {
-	t.Helper()
-	s := newService(t, p, from)
-	s.receiver = p.open(t, "PULL", peerOptions{bind: anyPort})
+// withOther adds the endpoint "other" and a peer that receives from it.
+func (s *service) withOther() *service {
+	s.t.Helper()
+	s.receiver = s.p.open(s.t, "PULL", peerOptions{bind: anyPort})
 	s.other = s.attach("other", dials(settings.PatternQueue, s.receiver.address()))
 	return s
 }

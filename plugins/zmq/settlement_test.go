@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -20,10 +21,26 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
+
+// A subscription needs no address for copies, so it can dial.
+func TestFailedMessageIsRetriedLocallyAndStored(t *testing.T) {
+	t.Parallel()
+	each(t, []source{queueBound, queueDialing, fanOutDialing}, func(t *testing.T, from source) {
+		s := newService(t, nativeFactory{}, from)
+		s.handleWith(errHandler, host.MaxAttempts(3), servicetest.QuickBackoff())
+		s.ExpectRoute(core.RetryLocal)
+		s.begin()
+		s.put("x")
+		servicetest.Expect(t, "runs", s.AwaitRuns(3), s.run(1, "x"), s.run(2, "x"), s.run(3, "x"))
+		s.Stop()
+		servicetest.Expect(t, "dead letters", s.DeadLetters(), from.reads+" x")
+	})
+}
 
 // ZeroMQ has no acks or redelivery. After each of these handler results, the message is gone and no copy is sent.
 func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
@@ -34,7 +51,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 	}{"ack": {nil, 1}, "drop": {host.Drop(errHandler), 1}, "retry": {host.Retry(nil), 1}, "leave": {host.Leave(), 0}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newService(t, nativeFactory{}, queueBound)
+			s := newLossyService(t, nativeFactory{}, queueBound)
 			s.Handle(s.sub, func(m *host.Message[[]byte]) error {
 				if string(m.Value) == "next" {
 					return host.Leave()
@@ -53,7 +70,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 }
 
 func testRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T, p peerFactory) {
-	s := withOther(t, p, queueBound)
+	s := newLossyService(t, p, queueBound).withOther()
 	var seen []string
 	s.Handle(s.sub, func(m *host.Message[[]byte]) error {
 		seen = append(seen, servicetest.Text(m.Name(), m.Payload(), m.Headers()))
@@ -82,13 +99,13 @@ func testRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T, p peerFactory
 	s.put("x", "X-RustStream-Retry-Count", "2")
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 3 x")
 	s.Stop()
-	s.expectCodes(map[string]int{"L-CAP-RJ": 1})
+	servicetest.Expect(t, "dead letters", s.DeadLetters(), "jobs x")
 }
 
 func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 	t.Parallel()
 	const delay = 200 * time.Millisecond
-	s := newService(t, nativeFactory{}, queueBound)
+	s := newLossyService(t, nativeFactory{}, queueBound)
 	s.Handle(s.sub, untilAttempt(2, host.RetryAfter(delay, nil)))
 	s.begin()
 	began := time.Now()
@@ -102,7 +119,7 @@ func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 }
 
 func testFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T, p peerFactory) {
-	s := newService(t, p, fanOutBound)
+	s := newLossyService(t, p, fanOutBound)
 	s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.begin()
 	s.sender.put("events.eu", "x")
@@ -114,8 +131,8 @@ func testFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T, p peerFactory)
 // The copy of a request keeps its reply-to and correlation-id headers.
 func testRetryGoesToAnotherEndpoint(t *testing.T, p peerFactory) {
 	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, from source) {
-		s := withOther(t, p, from)
-		s.handleWith(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
+		s := newService(t, p, from).withOther()
+		s.handleWith(host.Retry(nil), host.MaxAttempts(3), servicetest.QuickBackoff(), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x")
 		servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, "x"))
@@ -133,7 +150,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 			return next(ctx, m)
 		}
 	})
-	s := newService(t, nativeFactory{}, queueBound)
+	s := newLossyService(t, nativeFactory{}, queueBound)
 	s.handleWith(host.Retry(nil), host.MaxAttempts(2), odd)
 	s.begin()
 	s.put("x", "a", "b")
@@ -143,7 +160,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 		t.Errorf("no loss is logged with its header and destination:\n%s", s.Log)
 	}
 
-	s = withOther(t, nativeFactory{}, queueBound)
+	s = newService(t, nativeFactory{}, queueBound).withOther()
 	s.handleWith(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
 	s.begin()
 	s.put("x", "a", "b")
@@ -155,13 +172,13 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 }
 
 func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
-	s := withOther(t, p, rpcBound)
+	s := newService(t, p, rpcBound)
 	asked, gone := make(chan string, 10), make(chan struct{})
 	host.HandleReply(s.sub, func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 		asked <- strings.Clone(m.Header("reply-to"))
 		<-gone
 		return []byte("too late"), nil
-	}, host.RetryTo(s.other.To("t")))
+	})
 	s.begin()
 	s.put("x")
 	to := waittest.Receive(t, asked)
@@ -178,7 +195,7 @@ func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
 
 func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 	t.Parallel()
-	s := withOther(t, nativeFactory{}, queueDialing)
+	s := newLossyService(t, nativeFactory{}, queueDialing).withOther()
 	s.Handle(s.sub, func(*host.Message[[]byte]) error {
 		s.Cancel()
 		return host.RetryAfter(300*time.Millisecond, nil)
@@ -192,12 +209,12 @@ func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 
 func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
 	t.Parallel()
-	s := withOther(t, nativeFactory{}, rpcBound)
+	s := newService(t, nativeFactory{}, rpcBound)
 	host.HandleReply(s.sub, func(context.Context, *host.Message[[]byte]) ([]byte, error) {
 		s.Cancel()
 		waittest.Within(waittest.Timeout, func() bool { return !s.Ready() })
 		return []byte("answer"), nil
-	}, host.RetryTo(s.other.To("t")))
+	})
 	s.begin()
 	s.put("x")
 	if got := s.sender.got(1)[0]; !strings.Contains(got, " answer correlation-id=c0") {
@@ -229,7 +246,7 @@ func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
 func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	t.Parallel()
 	const n = 3
-	s := newService(t, nativeFactory{}, queueBound, host.WithDrainLimit(2*time.Hour))
+	s := newLossyService(t, nativeFactory{}, queueBound, host.WithDrainLimit(2*time.Hour))
 	s.handleWith(host.RetryAfter(time.Hour, nil))
 	s.begin()
 	for i := range n {
@@ -254,18 +271,24 @@ func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	s.expectCodes(map[string]int{"L-ABND": 1})
 }
 
-// hostChild is the environment variable that passes an address and a plugin path to the child process.
+// hostChild is the environment variable that passes an address, a plugin path and a journal path to the child
+// process, one on each line.
 const hostChild = "LONGSHORE_TEST_ZMQ_HOST_CHILD"
 
 // serveUntilKilled runs a host whose handler blocks forever. It prints its address, then each payload.
-func serveUntilKilled(address, plugin string) {
-	h := host.New(host.WithDefaults(host.Lossy()))
+func serveUntilKilled(address, plugin, journalPath string) {
+	j, err := journal.Open(journalPath)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	h := host.New(host.WithJournal(j))
 	in := h.Endpoint("in", host.Plugin{Name: "zmq", Path: plugin}, settings.Settings{Pattern: settings.PatternQueue, Bind: address})
 	host.Handle(in.Subscription("jobs"), func(ctx context.Context, m *host.Message[[]byte]) error {
 		fmt.Println(string(m.Value))
 		<-ctx.Done()
 		return nil
-	}, host.MaxAttempts(2))
+	})
 	go func() {
 		waittest.Within(waittest.Timeout, func() bool { return len(in.Addresses()) > 0 })
 		fmt.Println(in.Addresses()[0])
@@ -280,8 +303,9 @@ func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) 
 	if err != nil {
 		t.Fatal(err)
 	}
+	journalPath := filepath.Join(t.TempDir(), "journal.db")
 	child := exec.Command(self)
-	child.Env = append(os.Environ(), hostChild+"="+heldPort(t)+" "+pluginPath(t))
+	child.Env = append(os.Environ(), hostChild+"="+heldPort(t)+"\n"+pluginPath(t)+"\n"+journalPath)
 	out, err := child.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -316,10 +340,11 @@ func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) 
 		return err != nil
 	})
 
-	s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, sender: far}
+	nextHost := servicetest.New(t, host.WithJournal(servicetest.OpenJournal(t, journalPath)))
+	s := &service{Service: nextHost, t: t, p: p, from: queueBound, sender: far}
 	s.in = s.attach("in", settings.Settings{Pattern: settings.PatternQueue, Bind: address})
 	s.sub = s.in.Subscription("jobs")
-	s.handleWith(host.Leave(), host.MaxAttempts(2))
+	s.handleWith(host.Leave())
 	s.Start()
 	far.put("jobs", "next")
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 1 next")

@@ -13,9 +13,9 @@ import (
 )
 
 // unconnected returns a service without peers, for tests in which the startup check fails.
-func unconnected(t *testing.T, from source, peer string) *service {
+func unconnected(t *testing.T, h *servicetest.Service, from source, peer string) *service {
 	t.Helper()
-	s := &service{Service: servicetest.New(t), t: t, from: from}
+	s := &service{Service: h, t: t, from: from}
 	set := binds(from.pattern, anyPort)
 	if !from.binds {
 		set = dials(from.pattern, peer)
@@ -28,15 +28,16 @@ func unconnected(t *testing.T, from source, peer string) *service {
 
 func TestDeadLetterThatWouldComeBackIsRefused(t *testing.T) {
 	for name, from := range map[string]source{"jobs": queueBound, "events.dead": fanOutBound} {
-		s := unconnected(t, from, heldPort(t))
+		s := unconnected(t, servicetest.New(t), from, heldPort(t))
 		s.handleWith(nil, host.MaxAttempts(3), host.DeadLetterTo(s.in.To(name)))
 		s.ExpectRefused(from.reads, "DeadLetterTo", name)
 	}
 }
 
+// Without a journal, a lossy subscription that dials must name a destination for its copies.
 func TestStartupReportsAllFindingsBeforeDialing(t *testing.T) {
 	peer := heldPort(t)
-	s := unconnected(t, queueDialing, peer)
+	s := unconnected(t, servicetest.NewLossy(t), queueDialing, peer)
 	s.handleWith(nil)
 	bound := s.attach("bound", binds(settings.PatternQueue, anyPort))
 	s.Handle(bound.Subscription("more"), servicetest.Always(nil), host.DeadLetterTo(bound.To("q")))

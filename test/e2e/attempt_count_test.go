@@ -15,12 +15,13 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// The attempt count is a header of the retry copy. After SIGKILL, the next host repeats the
+// Without a journal, the attempt count is a header of the retry copy. After SIGKILL, the next host repeats the
 // interrupted attempt under the same number.
 func TestAttemptCountSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
 	c := childConfig{
+		NoJournal:     true,
 		Endpoints:     []childEndpoint{{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings.With("orders", settings.Queue()))}},
 		Subscriptions: []childSubscription{{From: "mem", Name: "orders", MaxAttempts: 4, Dead: "graves", HangsAt: 3}},
 	}

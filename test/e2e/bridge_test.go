@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
@@ -40,7 +41,7 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 			t.Errorf("attempt %d has %d count headers, want 1", m.Attempt(), n)
 		}
 		return host.Retry(nil)
-	}, host.MaxAttempts(3), host.DeadLetterTo(far.To("graves")), host.RetryTo(far.To("far")))
+	}, host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(far.To("graves")), host.RetryTo(far.To("far")))
 	s.serve()
 	tenant := mosquitto.Property{Name: "x-tenant", Value: "acme"}
 	sea.Publish(mosquitto.Message{Topic: "near", Payload: []byte("x"), QoS: 1, Properties: []mosquitto.Property{tenant, {Name: core.CountHeader, Value: "1"}}})

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // envChild names the environment variable that makes this test binary run as a host. Its value is a childConfig.
@@ -32,7 +34,9 @@ type childConfig struct {
 	Endpoints     []childEndpoint
 	Subscriptions []childSubscription
 	Publish       *childPublish
-	Crashes       int // the number of plugin crashes per minute that stops the host; 0 uses the default
+	Journal       string // the path of the journal; startChild sets it
+	NoJournal     bool   // for a test of running without a journal
+	Crashes       int    // the number of plugin crashes per minute that stops the host; 0 uses the default
 }
 
 type childEndpoint struct {
@@ -45,7 +49,6 @@ type childSubscription struct {
 	From, Name    string
 	MaxAttempts   int
 	Dead          string // the dead-letter destination, on the same endpoint
-	RetryTo       string // the retry destination, on the same endpoint
 	Forward       string // the forward destination, on the same endpoint
 	PanicDrops    bool
 	IgnoresScript bool   // report and ack every message, ignoring its script
@@ -78,8 +81,16 @@ func childMain(text string) int {
 	options := append(longTimeouts(),
 		host.WithLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))),
 		host.WithDrainLimit(0),
-		host.WithDefaults(host.Lossy()),
 	)
+	if !c.NoJournal {
+		j, err := journal.Open(c.Journal)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 2
+		}
+		defer j.Close()
+		options = append(options, host.WithJournal(j), host.WithDefaults(servicetest.QuickBackoff()))
+	}
 	if c.Crashes > 0 {
 		options = append(options, host.WithBreaker(c.Crashes, time.Minute))
 	}
@@ -104,9 +115,6 @@ func childMain(text string) int {
 		if s.Forward != "" {
 			rules = append(rules, host.Forward(to(s.Forward)))
 		}
-		if s.RetryTo != "" {
-			rules = append(rules, host.RetryTo(to(s.RetryTo)))
-		}
 		if s.PanicDrops {
 			rules = append(rules, host.OnPanic(host.AsDrop))
 		}
@@ -114,7 +122,7 @@ func childMain(text string) int {
 			rules = append(rules, host.Workers(s.Workers))
 		}
 		if s.ByKey {
-			rules = append(rules, host.ByKey())
+			rules = append(rules, host.ByKey(), host.AllowReordering())
 		}
 		if s.Checked {
 			host.Handle(byName[s.From].Subscription(s.Name, host.Options(s.Options)), func(_ context.Context, m *host.Message[[]byte]) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -41,7 +42,7 @@ type workload struct {
 
 // newWorkload returns a service that reads "orders" from a source with the given capabilities. Each
 // message gets up to three attempts.
-func newWorkload(t *testing.T, caps core.Capabilities) *workload {
+func newWorkload(t *testing.T, caps core.Capabilities, rules ...host.Rule) *workload {
 	t.Helper()
 	w := &workload{b: newMemoryBroker(t), caps: caps}
 	w.service = newService(t, host.WithRestartBackoff(20*time.Millisecond, 20*time.Millisecond), host.WithBreaker(1000, time.Minute))
@@ -49,8 +50,7 @@ func newWorkload(t *testing.T, caps core.Capabilities) *workload {
 	set.Session = "kept"
 	w.gate = newGate(t)
 	in := w.Endpoint("mem", host.Plugin{Name: "memory", Path: w.gate.wrap(w.b.Path)}, set)
-	host.Handle(in.Subscription("orders"), w.handle,
-		append(retryToSelf(in, "orders", caps), host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))...)
+	host.Handle(in.Subscription("orders"), w.handle, append(rules, host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(in.To("graves")))...)
 	return w
 }
 
@@ -143,22 +143,30 @@ func (w *workload) sample(over <-chan struct{}) {
 
 func TestCountersMatchOutcomes(t *testing.T) {
 	t.Parallel()
-	for name, caps := range map[string]core.Capabilities{"requeues": settings.Queue(), "no acks": settings.Stream()} {
+	const n = 200
+	const retries, deadLetters = n * 4 / 10, n / 5
+	for name, tt := range map[string]struct {
+		caps   core.Capabilities
+		rules  []host.Rule
+		copies uint64
+	}{
+		"local retries": {caps: settings.Queue()},
+		"no acks":       {caps: settings.Stream()},
+		"copies":        {settings.Queue(), []host.Rule{host.RetryTo(core.Destination{Name: "orders"})}, retries},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const n = 200
-			w := newWorkload(t, caps)
+			w := newWorkload(t, tt.caps, tt.rules...)
 			w.serve()
 			w.feed(n)
 			w.b.WaitIdle(t, w.Host)
-			const retries, deadLetters = n * 4 / 10, n / 5
 			want := host.Counters{Received: n + retries, Acked: n * 7 / 10, Retried: retries, Dropped: n / 10, DeadLettered: deadLetters}
 			got := w.counters()
 			got.Failed = 0 // ignore Failed, because every ack fails on a source that does not support acks
 			if got != want {
 				t.Errorf("counted %+v, want %+v", got, want)
 			}
-			if got, want := w.endpoint().Published, (host.Published{Confirmed: retries + deadLetters}); got != want {
+			if got, want := w.endpoint().Published, (host.Published{Confirmed: tt.copies + deadLetters}); got != want {
 				t.Errorf("published %+v, want %+v", got, want)
 			}
 			w.shutdown()
@@ -202,8 +210,8 @@ func TestCountersAddUpUnderFaults(t *testing.T) {
 			w.b.WaitIdle(t, w.Host)
 
 			c, account := w.counters(), w.b.Totals("orders")
-			if c.Received > uint64(account.Deliveries) {
-				t.Errorf("received %d of %d deliveries", c.Received, account.Deliveries)
+			if c.Received > uint64(account.Deliveries)+c.Retried { // a local retry counts as received
+				t.Errorf("received %d of %d deliveries and %d retries", c.Received, account.Deliveries, c.Retried)
 			}
 			if caps.Unsettled != core.UnsettledLost && account.Settled() != account.Published {
 				t.Errorf("not every message is settled: %v", account)

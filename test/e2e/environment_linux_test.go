@@ -26,7 +26,7 @@ func TestPluginGetsOnlyAllowedEnvironmentVariables(t *testing.T) {
 endpoints:
   a: {transport: memory, env: [TOKEN_A], settings: %s}
   b: {transport: memory, env: [TOKEN_B, NOT_SET], settings: %s}
-defaults: {lossy: true}
+journal: {path: $JOURNAL}
 subscriptions:
   - {from: a, name: orders, forward: {to: b, name: done}}
 `, inYAML(t, own), inYAML(t, other)))
@@ -78,7 +78,7 @@ func TestPluginGetsAGoMemoryLimitFromTheBudget(t *testing.T) {
 memory_budget: 200MB
 endpoints:
   a: {transport: memory, settings: %s}
-defaults: {lossy: true}
+journal: {path: $JOURNAL}
 subscriptions:
   - {from: a, name: orders, forward: {to: a, name: done}}
 `, inYAML(t, newMemoryBroker(t).Settings)))

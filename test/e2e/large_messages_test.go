@@ -126,8 +126,8 @@ func TestLargeMessages(t *testing.T) {
 			t.Errorf("%v does not name the limit", l)
 		}
 	}
-	if a := b.Totals("orders"); a.Rejected != len(tooLarge) || a.Acked != len(fits)+1 {
-		t.Errorf("got the broker totals %v, want the oversized message rejected and the rest acked", a)
+	if a := b.Totals("orders"); a.Acked != len(fits)+len(tooLarge)+1 || s.counters("orders").DeadLettered != uint64(len(tooLarge)) {
+		t.Errorf("got the broker totals %v, want the oversized message dead-lettered and all acked", a)
 	}
 	if c := b.client("mem"); c.PID() != plugin || c.Generation() != 1 {
 		t.Errorf("got the plugin process %d in generation %d, want no restart", c.PID(), c.Generation())

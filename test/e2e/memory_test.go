@@ -8,7 +8,6 @@ import (
 	"context"
 	"testing"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
@@ -54,12 +53,4 @@ func (b *memoryBroker) must(err error) {
 func (b *memoryBroker) wait(what string, done func(v memory.View) bool) {
 	b.t.Helper()
 	b.must(b.Wait(b.ctx, what, done))
-}
-
-// retryToSelf returns a RetryTo rule for the source's own queue, if the source has no address for retry copies.
-func retryToSelf(e *host.Endpoint, name string, c core.Capabilities) []host.Rule {
-	if c.Address == "" && c.Counts == core.CountNone {
-		return []host.Rule{host.RetryTo(e.To(name))}
-	}
-	return nil
 }

@@ -24,7 +24,7 @@ func TestKilledHostFreesClientIDs(t *testing.T) {
 	file := serviceFile(t, fmt.Sprintf(`
 endpoints:
   broker: {transport: mqtt, settings: {url: %q, client_id: %s, session_expiry: 1h}}
-defaults: {lossy: true}
+journal: {path: $JOURNAL}
 subscriptions:
   - {from: broker, name: t, forward: {to: broker, name: out}}
 `, b.URL(), mqttClient))

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
@@ -47,6 +48,7 @@ type mqttStorm struct {
 	rand       *rand.Rand
 	b          *mosquitto.Broker
 	p          *proxy.Proxy
+	journal    host.Option // shared by the service and its successor
 	s          *service
 	in         *host.Endpoint
 	sink       *mosquitto.Subscriber // receives forwarded messages
@@ -85,6 +87,7 @@ func newMQTTStorm(t *testing.T, w mqttStormSize, qos, out int) *mqttStorm {
 		b:    mosquitto.Start(t, mosquitto.Config{Persistent: true, Quiet: true}),
 		runs: map[mqttRun]int{}, duplicates: make([]int, 1+w.cuts+w.stops+w.kills), acked: make([]bool, w.messages),
 	}
+	x.journal = servicetest.WithJournal(t)
 	x.p = proxy.Start(t, x.b.Address())
 	if out >= 0 {
 		// Use QoS 1, because at QoS 2 mosquitto_sub loses messages when packet IDs are reused after a
@@ -96,9 +99,9 @@ func newMQTTStorm(t *testing.T, w mqttStormSize, qos, out int) *mqttStorm {
 
 // serve starts the service. Its handler fails each message the given number of times. It then
 // forwards the message, if forwarding is configured, and acks it.
-func (x *mqttStorm) serve(fails uint64, rules ...host.Rule) {
+func (x *mqttStorm) serve(fails uint64) {
 	x.t.Helper()
-	x.s = newService(x.t, host.WithRestartBackoff(20*time.Millisecond, 100*time.Millisecond), host.WithBreaker(1000, time.Minute))
+	x.s = newService(x.t, x.journal, host.WithRestartBackoff(20*time.Millisecond, 100*time.Millisecond), host.WithBreaker(1000, time.Minute))
 	x.in = x.s.mqtt("in", persistentSession(x.p.URL()))
 	out := x.s.to(x.in, "out")
 	host.Handle(x.in.Subscription("t", withQoS(x.qos)), func(ctx context.Context, m *host.Message[[]byte]) error {
@@ -117,7 +120,7 @@ func (x *mqttStorm) serve(fails uint64, rules ...host.Rule) {
 		}
 		x.recordAck(message)
 		return nil
-	}, append(rules, host.Workers(32))...)
+	}, host.Workers(32), servicetest.QuickBackoff())
 	x.s.serve()
 }
 
@@ -255,16 +258,17 @@ func (x *mqttStorm) disrupt(how func(), more int64) {
 // stormMark is the payload of the marker message that drain publishes after all other messages.
 const stormMark = "mark"
 
-// drain waits until the service has handled everything on the broker. The first marker
-// follows the messages, and the second follows their retry copies.
+// drain waits until the service has handled everything on the broker, and its local retries.
 func (x *mqttStorm) drain() {
 	x.t.Helper()
-	for n := range int64(2) {
-		x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte(stormMark), QoS: x.qos})
-		waittest.Until(x.t, "all messages before the marker are handled", func() bool {
-			return x.marks.Load() > n && x.s.counters("t").InWork == 0
-		})
-	}
+	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte(stormMark), QoS: x.qos})
+	waittest.Until(x.t, "all messages before the marker are handled", func() bool {
+		if x.marks.Load() == 0 {
+			return false
+		}
+		sub := x.s.Health().Endpoints[0].Subscriptions[0]
+		return sub.Counters.InWork == 0 && sub.LocalRetries == 0
+	})
 }
 
 // expectSettled stops the service, and checks that a new service receives no old messages.
@@ -272,7 +276,7 @@ func (x *mqttStorm) expectSettled() {
 	x.t.Helper()
 	x.drain()
 	x.s.shutdown()
-	next := newService(x.t)
+	next := newService(x.t, x.journal)
 	runs := next.record(next.mqtt("in", persistentSession(x.p.URL())).Subscription("t", withQoS(x.qos)), alwaysAck)
 	next.serve()
 	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("new"), QoS: 1})
@@ -340,7 +344,7 @@ func (x *mqttStorm) checkForwarded() (duplicates int) {
 }
 
 // A persistent session loses no message through connection cuts, broker restarts and plugin kills.
-// Only messages that were in flight may be duplicated. Forwarded messages and retry copies arrive too.
+// Only messages that were in flight may be duplicated. Forwarded messages arrive and retries run too.
 func TestStormOverMQTT(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -360,8 +364,8 @@ func TestStormOverMQTT(t *testing.T) {
 		// Exactly-once delivery survives only connection cuts. After a restart, Mosquitto 2.0.11 resends messages
 		// that it had released, and a killed plugin loses its QoS 2 state.
 		{"QoS 2 with cuts alone", 2, 2, 0, true, 0},
-		// A redelivered original creates a second retry copy, and each copy may be redelivered too.
-		{"QoS 1 with retries", 1, -1, 1, true, 3 * receiveMaximum},
+		// A redelivered original fails again, and so creates a second retry.
+		{"QoS 1 with retries", 1, -1, 1, true, 2 * receiveMaximum},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -374,11 +378,7 @@ func TestStormOverMQTT(t *testing.T) {
 			}
 			x := newMQTTStorm(t, w, tt.qos, tt.out)
 			x.paced = tt.paced
-			var rules []host.Rule
-			if tt.fails > 0 {
-				rules = append(rules, host.MaxAttempts(3))
-			}
-			x.serve(tt.fails, rules...)
+			x.serve(tt.fails)
 			x.run()
 			x.expectSettled()
 			x.checkDuplicates(tt.most)

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -66,6 +68,7 @@ func startProcess(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process 
 // startChild runs this test binary as a host.
 func startChild(t *testing.T, c childConfig, change func(*exec.Cmd)) *process {
 	t.Helper()
+	c.Journal = filepath.Join(t.TempDir(), "journal.db")
 	text, err := json.Marshal(c)
 	if err != nil {
 		t.Fatal(err)
@@ -122,10 +125,10 @@ func pipePlugin(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/pipe/longshore-transport-pipe")
 }
 
-// serviceFile writes a service file.
+// serviceFile writes a service file. It replaces $JOURNAL with the path of a new journal.
 func serviceFile(t *testing.T, text string) string {
 	t.Helper()
-	return filetest.Temp(t, "service.yaml", text)
+	return filetest.Temp(t, "service.yaml", strings.Replace(text, "$JOURNAL", strconv.Quote(filepath.Join(t.TempDir(), "journal.db")), 1))
 }
 
 // inYAML formats settings for a service file. It uses JSON, which is valid YAML.

@@ -15,7 +15,7 @@ import (
 )
 
 // A message that kills the process does not block the others. A crash is not a counted
-// attempt, so the message never reaches the attempt limit.
+// attempt, so without a journal the message never reaches the attempt limit.
 func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	const (
@@ -39,6 +39,7 @@ func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 	starts := 0
 	for ; starts < least || b.Backlog(topic, pulsarSub) > 1 && starts < most; starts++ {
 		p := startChild(t, childConfig{
+			NoJournal: true,
 			Endpoints: []childEndpoint{pulsarEndpoint(t, b)},
 			Subscriptions: []childSubscription{{
 				From: "in", Name: topic, MaxAttempts: 3, Dead: dead, Workers: 4, Options: fromEarliest(settings.TypeShared),

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -127,7 +128,7 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// service is a host in the test's own process. It is lossy, so it has only the rules that the test sets.
+// service is a host in the test's own process.
 type service struct {
 	*host.Host
 	t    *testing.T
@@ -137,11 +138,17 @@ type service struct {
 	err  error // Run's result; valid once done is closed
 }
 
+// newService returns a service with a SQLite journal. A journal in opts replaces that one.
 func newService(t *testing.T, opts ...host.Option) *service {
+	t.Helper()
+	return newServiceWithoutJournal(t, append(opts, host.WithServiceDefaults(servicetest.WithJournal(t)))...)
+}
+
+func newServiceWithoutJournal(t *testing.T, opts ...host.Option) *service {
 	t.Helper()
 	s := &service{t: t, log: &logBuffer{}, done: make(chan struct{})}
 	logger := slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger), host.WithDefaults(host.Lossy())}, longTimeouts(), opts)...)
+	s.Host = host.New(slices.Concat([]host.Option{host.WithLogger(logger)}, longTimeouts(), opts)...)
 	return s
 }
 

@@ -45,9 +45,9 @@ func TestPluginsExitWhenTheHostIsKilled(t *testing.T) {
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: %s}
-defaults: {lossy: true}
+journal: {path: $JOURNAL}
 subscriptions:
-  - {from: pipe, name: orders, forward: {to: mem, name: received}, retry_to: {to: mem, name: again}}
+  - {from: pipe, name: orders, forward: {to: mem, name: received}}
   - {from: mem, name: outgoing, forward: {to: mem, name: done}}
   - {from: mem, name: orders, forward: {to: mem, name: done}}
 `, inYAML(t, set)))
@@ -131,8 +131,8 @@ func TestSignalToTheGroup(t *testing.T) {
 				set.Session = endpoint
 				fmt.Fprintf(&file, "  %s: {transport: memory, settings: %s}\n", endpoint, inYAML(t, set))
 			}
-			fmt.Fprintf(&subs, "  - {from: pipe, name: orders, exec: {command: [sh, -c, %q]}, forward: {to: pipe, name: out}, retry_to: {to: pipe, name: orders}}\n", script)
-			path := serviceFile(t, file.String()+"defaults: {lossy: true}\nsubscriptions:\n"+subs.String())
+			fmt.Fprintf(&subs, "  - {from: pipe, name: orders, exec: {command: [sh, -c, %q]}, forward: {to: pipe, name: out}}\n", script)
+			path := serviceFile(t, file.String()+"journal: {path: $JOURNAL}\nsubscriptions:\n"+subs.String())
 			sockets := tempdir.Short(t)
 			out := &logBuffer{}
 			input, feed, err := os.Pipe()

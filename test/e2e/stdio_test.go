@@ -28,9 +28,9 @@ const relayService = `
 endpoints:
   pipe: {transport: pipe, stdio: true}
   mem: {transport: memory, settings: %s}
-defaults: {lossy: true}
+journal: {path: $JOURNAL}
 subscriptions:
-  - {from: pipe, name: orders, forward: {to: mem, name: received}, retry_to: {to: mem, name: again}}
+  - {from: pipe, name: orders, forward: {to: mem, name: received}}
   - {from: mem, name: outgoing, forward: {to: pipe, name: out}}
 `
 
@@ -56,7 +56,7 @@ func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 			{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings)},
 		},
 		Subscriptions: []childSubscription{
-			{From: "pipe", Name: "orders", Forward: "out", RetryTo: "again", PanicDrops: true},
+			{From: "pipe", Name: "orders", Forward: "out", PanicDrops: true},
 			{From: "mem", Name: "idle"},
 		},
 	}

@@ -38,8 +38,9 @@ func TestUnusualTempDirectories(t *testing.T) {
 			t.Parallel()
 			b := newMemoryBroker(t)
 			b.Publish("orders", memory.Text("one"))
+			// The service has no journal, because some cases leave no directory for one.
 			file := serviceFile(t, fmt.Sprintf(
-				"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: orders, lossy: true, forward: {to: mem, name: done}}\n",
+				"endpoints:\n  mem: {transport: memory, settings: %s}\nsubscriptions:\n  - {from: mem, name: orders, dead_letter: {to: mem, name: dead}, forward: {to: mem, name: done}}\n",
 				inYAML(t, b.Settings)))
 			cmd := exec.Command(program(t), "run", file, "--log-format", "json")
 			if tt.mounts != "" {

@@ -105,7 +105,7 @@ func reportedLost(t *testing.T, b *logBuffer) (peers, own int) {
 	return peers, own
 }
 
-// A service shuts down with a large backlog. Every message was either handled or
+// A lossy service without a journal shuts down with a large backlog. Every message was either handled or
 // reported as lost, by the host or by the plugin.
 func TestShutdownInAFloodAccountsForEveryMessage(t *testing.T) {
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestShutdownInAFloodAccountsForEveryMessage(t *testing.T) {
 	for name, drainLimit := range map[string]time.Duration{"handlers return": 0, "handlers hang": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newService(t, host.WithDrainLimit(drainLimit))
+			s := newServiceWithoutJournal(t, host.WithDrainLimit(drainLimit), host.WithDefaults(host.Lossy()))
 			in := s.zmq("in", bound(settings.PatternQueue, anyPort))
 			held, release := context.WithCancel(t.Context())
 			defer release()

@@ -22,7 +22,7 @@ func TestDialingSideReconnects(t *testing.T) {
 	address := "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")
 	s := newService(t)
 	in := s.zmq("in", dialing(settings.PatternFanOut, address))
-	runs := s.record(in.Subscription("events"), alwaysAck, s.retryToUnreadQueue())
+	runs := s.record(in.Subscription("events"), alwaysAck)
 	s.serveWithoutPeers()
 	waittest.Until(t, "the first dial has failed", func() bool { return len(s.log.containing("WARN", "no connection")) == 1 })
 	for r := range rounds {

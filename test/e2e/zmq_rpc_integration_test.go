@@ -15,6 +15,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
@@ -36,7 +37,7 @@ func TestRequestsAreRetried(t *testing.T) {
 		}
 		return fmt.Appendf(nil, "%s at %d", m.Value, m.Attempt()), nil
 	}
-	rules := []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(dead.To("graves")), host.RetryTo(again.To("again"))}
+	rules := []host.Rule{host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(dead.To("graves")), host.RetryTo(again.To("again"))}
 	host.HandleReply(rpc.Subscription("ask"), answer, rules...)
 	host.HandleReply(again.Subscription("again"), answer, append(rules, host.ReplyOn(rpc))...)
 	s.serve()

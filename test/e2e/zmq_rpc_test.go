@@ -50,7 +50,7 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 		rpc := s.zmq("rpc", bound(settings.PatternRPC, anyPort))
 		host.HandleReply(rpc.Subscription("ask"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 			return append([]byte("re "), m.Value...), nil
-		}, s.retryToUnreadQueue())
+		})
 		s.serve()
 		return s, rpc
 	}

@@ -20,7 +20,8 @@ import (
 )
 
 // Every message of four producers fails until the attempt limit and becomes a dead
-// letter in another service. Nothing stalls, is lost or is duplicated.
+// letter in another service. Nothing stalls, is lost or is duplicated. The service has no journal,
+// so its retries are copies.
 func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 	t.Parallel()
 	const producers = 4
@@ -30,7 +31,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 	}{
 		// This many messages fill the socket buffers, so sending retry copies over a socket would deadlock.
 		"one worker": {n: 20_000},
-		"by key":     {n: 2_000, rules: []host.Rule{host.Workers(8), host.ByKey()}},
+		"by key":     {n: 2_000, rules: []host.Rule{host.Workers(8), host.ByKey(), host.AllowReordering()}},
 		"batches":    {n: 2_000, batch: 32},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +45,7 @@ func TestStormOfRetriesOverZeroMQ(t *testing.T) {
 			})
 			reader.serve()
 
-			s := newService(t, host.WithPublishLimit(waittest.Timeout))
+			s := newServiceWithoutJournal(t, host.WithPublishLimit(waittest.Timeout))
 			in, dead := s.zmq("in", bound(settings.PatternQueue, anyPort)), s.zmq("dead", dialing(settings.PatternQueue, reader.listenAddress(graves)))
 			rules := append([]host.Rule{host.MaxAttempts(2), host.DeadLetterTo(dead.To("graves"))}, tt.rules...)
 			sub := in.Subscription("jobs", host.Window(64, 0))

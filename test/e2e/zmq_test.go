@@ -44,10 +44,3 @@ func (s *service) listenAddress(e *host.Endpoint) string {
 	}
 	return as[0]
 }
-
-// retryToUnreadQueue returns a rule that sends retry copies to a queue without readers. Dialing and
-// replying endpoints need such a rule, because they have no address of their own.
-func (s *service) retryToUnreadQueue() host.Rule {
-	s.t.Helper()
-	return host.RetryTo(s.zmq("copies", bound(settings.PatternQueue, anyPort)).To("copies"))
-}

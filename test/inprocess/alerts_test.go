@@ -28,11 +28,11 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/nats"
@@ -141,14 +141,11 @@ func (s *monitored) fillStream(t *testing.T, url string) {
 }
 
 func (s *monitored) serve(t *testing.T, url string, metrics *telemetry.Metrics) (h *host.Host, stop func() error) {
-	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
-	succeed(t, err)
-	t.Cleanup(func() { _ = j.Close() })
-	h = host.New(host.WithJournal(j), host.WithMeter(metrics), host.WithLogger(slog.New(slog.DiscardHandler)))
+	h = host.New(servicetest.WithJournal(t), host.WithMeter(metrics), host.WithLogger(slog.New(slog.DiscardHandler)))
 	bus := h.Endpoint("bus", host.Plugin{InProcess: lossyTransport{nats.New(), s.lost}}, values{"url": url})
 	host.Handle(bus.Subscription(s.job, host.Options(values{"group": "g"})),
 		func(context.Context, *host.Message[[]byte]) error { return s.result },
-		append(s.rules, host.Lossy(), host.MaxAttempts(10), host.StoreDeadLetters())...)
+		s.rules...)
 	stop, err = hosttest.Serve(h)
 	succeed(t, err)
 	t.Cleanup(func() { _ = stop() })

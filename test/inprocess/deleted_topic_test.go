@@ -145,7 +145,7 @@ func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 					return deleted.PublishWith(m, m.Value)
 				}
 				return healthy.PublishWith(m, m.Value)
-			}, host.Publishes(healthy, deleted), host.Lossy(), host.MaxAttempts(1), host.StoreDeadLetters())
+			}, host.Publishes(healthy, deleted), host.MaxAttempts(1))
 			stop, err := hosttest.Serve(h)
 			succeed(t, err)
 			defer stop()

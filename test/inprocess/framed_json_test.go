@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/schemaregistry"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 type sourceFile struct{ FileName string }
@@ -45,11 +46,11 @@ func testFramedJSON[T interface{ GetFileName() string }](t *testing.T) {
 		log logtest.Log
 		got []string
 	)
-	broker, h := hosttest.NewBroker(), host.New(host.WithCodec(registry.Codec()), host.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	broker, h := hosttest.NewBroker(), host.New(servicetest.WithJournal(t), host.WithCodec(registry.Codec()), host.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	host.Handle(h.Endpoint("in", broker.Plugin(), nil).Subscription("files"), func(_ context.Context, m *host.Message[T]) error {
 		got = append(got, m.Value.GetFileName())
 		return nil
-	}, host.Lossy())
+	})
 	hosttest.Start(t, h, broker)
 	frame := string(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)))
 	for _, body := range []string{"\ufeff" + `{"fileName":"é"}`, "{\"fileName\":\"\xe9\"}", `{"fileName":""}`, `{"payload":{"fileName":"a"}}`} {

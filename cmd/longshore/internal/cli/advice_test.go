@@ -61,7 +61,7 @@ func forwardOrders(t *testing.T, hour int, subscription string, payloads ...stri
 			Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "stream is full"},
 			Only: func(m memory.Message) bool { return string(m.Payload) == "large" },
 		})
-		h := host.New(host.WithJournal(j), host.WithDefaults(host.Lossy()), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+		h := host.New(host.WithJournal(j), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
 		next := h.Endpoint("out", host.Plugin{InProcess: transport.New(transport.Dial(out.Dial))}, settings.Settings{Address: "in process"}).To("next")
 		host.Handle(h.Endpoint("in", in.Plugin(hosttest.Kafka()), nil).Subscription(subscription), func(context.Context, *host.Message[[]byte]) error {
 			if subscription == "old" {

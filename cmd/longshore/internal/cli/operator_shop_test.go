@@ -40,7 +40,7 @@ const shopFile = `journal: %s
 endpoints:
   in: {transport: queue, path: %q, settings: {address: %q, lease: 1h}}
 subscriptions:
-  - {from: in, name: orders, exec: sort, retry: local, max_attempts: 5, dead_letter: {store: true}, on_undecodable: drop, lossy: true}
+  - {from: in, name: orders, exec: sort, retry: local, max_attempts: 5}
 `
 
 // A test message's payload is payloadPrefix followed by the message's name.
@@ -166,7 +166,7 @@ func (s *shop) startHost() {
 		e = service.Endpoint(s.deployed.endpoint, host.Plugin{Name: "queue", Path: s.plugin}, map[string]any{"address": s.address, "lease": "1h"})
 	}
 	s.orders = e.Subscription("orders")
-	service.Handle(s.orders, servicetest.Always(nil), host.LocalRetries(), host.MaxAttempts(5), host.StoreDeadLetters())
+	service.Handle(s.orders, servicetest.Always(nil), host.LocalRetries(), host.MaxAttempts(5))
 	s.publisher = host.To[[]byte](service.Host, e.To("orders"))
 	s.stop = sync.OnceFunc(func() {
 		service.Cancel()
