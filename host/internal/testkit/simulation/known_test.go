@@ -44,8 +44,6 @@ var knownSeeds = []knownSeed{
 	{seed: 904838605, run: mainRun},
 	// On a very slow link, two gateway replicas' probes wait behind their own duplicates.
 	{seed: 5300662, run: mainRun},
-	// A restart stores the messages of a source without acks, and newer ones overtake them.
-	{seed: 329895, run: mainRun},
 	// Under a tiny memory budget, the next message of a hung handler's key arrives late, and takes the budget again.
 	{seed: 614362639, run: mainRun},
 	// A message that always fails shares every batch with two others, under a Timeout.
@@ -73,6 +71,9 @@ var knownSeeds = []knownSeed{
 	// A replica's retry copies time out while it is cut off, and reach the old broker after a move has drained it.
 	// The journal kept both messages and they run, but the move finishes with their duplicates on the old broker.
 	{seed: 843934850, run: movesRun, open: `^(stranded: |problem: the move has finished, and left |problem: nothing has progressed .* while )(d1|b2) `},
+	// A shutdown stores the messages of a running handler's key after those of other keys, so the only worker runs
+	// them out of order. The new messages, from b17 on, must not overtake any.
+	{seed: 329895, run: mainRun, open: `^overtaken: a\d+ .* the newer b(\d|1[0-6]) started`},
 
 	{seed: 14, run: publishRun, open: dropsInOutage},
 	{seed: 38, run: publishRun, open: dropsInOutage},

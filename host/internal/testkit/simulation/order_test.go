@@ -2,7 +2,11 @@
 
 package simulation
 
-import "github.com/longshore-go/longshore/core"
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
 
 // This file says which rows of the manual's order table apply to a message. Package history checks them.
 
@@ -41,26 +45,27 @@ func (x *excuses) mayStartLate(name string) bool {
 	case w.Order != "keep" && w.stored[name] && s.MaxDeliveries > 0: // near the delivery limit, shutdown stores an unstarted message as a retry
 		return x.isDisrupted(waiting)
 	case w.Order != "keep" && w.stored[name] && s.Unsettled == core.UnsettledLost: // so does a shutdown that has no time to run it
-		return x.hadFault(waiting, func(f fault) bool { return f.kind == restart }) && x.followedOverdueRetry(name)
+		return x.hadFault(waiting, func(f fault) bool { return f.kind == restart }) && x.isDelayedByRetries(name)
 	case s.Order != core.OrderNone, w.locksKeys():
 		return false
 	}
 	return x.hadFault(waiting, w.reorders)
 }
 
-// followedOverdueRetry reports whether a retry that was older than a stored message ran while that message waited.
-// Only then may new messages overtake one that a shutdown has stored.
-func (x *excuses) followedOverdueRetry(name string) bool {
+// isDelayedByRetries reports whether retries that were older than a stored message ran for a second while that
+// message waited. Only then may new messages overtake one that a shutdown has stored.
+func (x *excuses) isDelayedByRetries(name string) bool {
 	l := x.lives[name]
+	var delay time.Duration
 	for _, runs := range x.w.attempts {
 		for i := 1; i < len(runs); i++ {
 			before, retry := runs[i-1], runs[i]
 			if before.retried && before.to <= l.stored && l.stored <= retry.from && retry.from <= l.started {
-				return true
+				delay += retry.to - retry.from
 			}
 		}
 	}
-	return false
+	return delay >= time.Second
 }
 
 // reorders reports whether a fault can make an unordered source redeliver unstarted messages out of order.
