@@ -27,6 +27,7 @@ type gatewayPlan struct {
 	Budget      int64 // the memory budget in bytes
 	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
+	SlowDisk    bool
 
 	// Output says how messages are published. "forward" has a fixed topic, and "template" and "with-name" compute
 	// it. With "publish", the handler calls Publish for a fixed topic.
@@ -275,7 +276,7 @@ var gatewayScenarios = []struct {
 	{"no fault", func(*gatewayPlan) {}},
 	{"long cut with chosen topics", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 4010, 20*time.Millisecond, 50
-		p.Cuts = cutBeforeInput(80 * time.Second)
+		p.Cuts, p.SlowDisk = cutBeforeInput(80*time.Second), true
 	}},
 	{"short cut with a fixed topic", func(p *gatewayPlan) {
 		p.Output, p.Interval = "forward", 50*time.Millisecond
@@ -290,7 +291,7 @@ var gatewayScenarios = []struct {
 	}},
 	{"input at twice the rate of the link", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 4400, 20*time.Millisecond, 50
-		p.Latency = 400 * time.Millisecond // a full window each round trip takes fewer journal calls than a trickle
+		p.Latency, p.SlowDisk = 400*time.Millisecond, true // 20 receipts in each round trip
 	}},
 	{"slow link without a journal", func(p *gatewayPlan) {
 		p.NoJournal, p.Topics = true, 60
@@ -305,6 +306,7 @@ var gatewayScenarios = []struct {
 	}},
 	{"silent cut", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 2400, 20*time.Millisecond, 50
+		p.SlowDisk = true
 		p.Cuts = []cut{{At: 3 * time.Second, Length: 3 * time.Minute, Silent: true}}
 	}},
 	{"silent cut with many topics", func(p *gatewayPlan) {

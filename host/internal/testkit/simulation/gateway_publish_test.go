@@ -98,6 +98,7 @@ var publishScenarios = []struct {
 	}},
 	{"backlog that new messages do not wait for", func(p *gatewayPlan) {
 		p.Workers, p.Messages, p.Cuts = 32, 5000, cutBeforeInput(25*time.Second)
+		p.SlowDisk = true
 	}},
 	{slowBacklog, func(p *gatewayPlan) {
 		p.Workers, p.handlerMix = 32, handlerMix{PublishEvery: 120, SlowEvery: 120, Work: longestWork}

@@ -26,6 +26,9 @@ const (
 	shutdownTimeout = 20 * time.Second
 	// commitTime is how long a write to the gateway's journal takes.
 	commitTime = 5 * time.Millisecond
+	// slowCommitTime is that of an SD card. It saves CPU time with a long backlog, because the journal scans all
+	// entries after each write.
+	slowCommitTime = 200 * time.Millisecond
 )
 
 // gateway is one run of a service that reads a local broker and forwards over an unreliable uplink.
@@ -225,7 +228,11 @@ func (g *gateway) start(replica *gatewayReplica) *gatewayProcess {
 	p.running, p.shutDown = context.WithCancel(p.life)
 	p.journal = g.db.Open(replica.name, func(_ context.Context, call memjournal.Call, transact func()) error {
 		transact()
-		if call == memjournal.CallWriteLocal {
+		switch {
+		case call != memjournal.CallWriteLocal:
+		case g.SlowDisk:
+			time.Sleep(slowCommitTime)
+		default:
 			time.Sleep(commitTime)
 		}
 		return nil
