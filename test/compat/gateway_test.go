@@ -88,13 +88,19 @@ func forwardBacklog(t *testing.T, j host.Journal, admin journal.Inspector) {
 	}
 }
 
-// newGateway returns a shop that forwards the readings of every route. Its broker is the local one.
-func newGateway(t *testing.T, j host.Journal, admin journal.Inspector, down, slow host.Plugin) *shop {
+// newSite returns a shop whose broker is a local one that drops its overflow. It has no handlers yet.
+func newSite(t *testing.T, j host.Journal, admin journal.Inspector) *shop {
 	g := newEmptyShop(t, j, admin)
 	g.broker = hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))
 	local := g.broker.Plugin(hosttest.Session())
 	local.InProcess = droppingTransport{local.InProcess}
 	g.bus = g.host.Endpoint("local", local, nil)
+	return g
+}
+
+// newGateway returns a site that forwards the readings of every route.
+func newGateway(t *testing.T, j host.Journal, admin journal.Inspector, down, slow host.Plugin) *shop {
+	g := newSite(t, j, admin)
 	g.host.Endpoint("down", down, nil)
 	g.host.Endpoint("slow", slow, nil)
 	for _, r := range routes {

@@ -34,6 +34,22 @@ func recordGatewayPostgres(t *testing.T, server *postgres.Server, release string
 	recordDump(t, url, filepath.Join(release, "gateway-postgres.sql"))
 }
 
+func recordRelay(t *testing.T, release string) {
+	path := filepath.Join(t.TempDir(), "sqlite.db")
+	j, admin := openSQLite(t, path)
+	uplink := hosttest.NewBroker()
+	r := newRelay(t, j, admin, uplink)
+	service := hosttest.Start(t, r.host)
+	uplink.Down()
+	for _, reading := range relayed {
+		r.deliver("readings", sample(reading))
+	}
+	check(t, service.Stop())
+	check(t, admin.Close())
+	check(t, j.Close())
+	write(t, filepath.Join(release, "relay-sqlite.db"), read(t, path))
+}
+
 // leaveBacklog stores the readings that [forwardBacklog] expects.
 func leaveBacklog(t *testing.T, j host.Journal, admin journal.Inspector) {
 	down := hosttest.NewBroker()

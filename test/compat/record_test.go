@@ -57,6 +57,8 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 		checkNamedSQLite(t, release)
 		recordGatewaySQLite(t, release)
 		checkGatewaySQLite(t, release)
+		recordRelay(t, release)
+		checkRelay(t, release)
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
 		server := postgres.New(t, "fsync=off")

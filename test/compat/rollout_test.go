@@ -30,7 +30,7 @@ type earlierRelease struct {
 }
 
 var earlierReleases = []earlierRelease{
-	{name: "ba1f6d58", queueSchema: 4},
+	{name: "8c78b2cf", queueSchema: 5},
 }
 
 // rolloutFile is the service file of a replica whose journal and queue share a database. Its small prefetch
@@ -48,7 +48,6 @@ subscriptions:
     window: {messages: 2}
     retry: local
     backoff: {first: 24h, max: 24h, jitter: 0}
-service_defaults: true
 `
 
 func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
