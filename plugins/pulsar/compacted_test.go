@@ -70,12 +70,12 @@ func TestRestartDoesNotRepeatTheCompactedView(t *testing.T) {
 			s.Handle(s.subscription("t", compactedView(c.kind)), servicetest.Always(nil))
 			s.Start()
 			s.putWith(c.producer, "t", onTwoKeys(10, 12)...)
-			s.expectRuns(0, "8", 0, "9", 0, "10", 0, "11", 0, "12")
+			s.expectRuns(1, "8", 1, "9", 1, "10", 1, "11", 1, "12")
 			s.Stop()
 
-			next := startService(t, compactedView(c.kind), servicetest.Always(nil))
+			next := startOn(t, s.Successor(), compactedView(c.kind), servicetest.Always(nil))
 			next.put("t", onTwoKeys(13, 13)...)
-			next.expectRuns(0, "13")
+			next.expectRuns(1, "13")
 			next.stop(0)
 		})
 	}
@@ -99,8 +99,8 @@ func TestCompactedKeysEndOnTheirNewestValueAfterAnUnfinishedMessage(t *testing.T
 	waittest.Until(t, "9 and 11 are acked", func() bool { return s.counters().Acked == 2 })
 	s.Stop()
 
-	next := startService(t, o, servicetest.Always(nil))
-	next.expectRuns(0, "8", 0, "9", 0, "11")
+	next := startOn(t, s.Successor(), o, servicetest.Always(nil))
+	next.expectRuns(1, "8", 1, "9", 1, "11")
 	next.stop(0)
 }
 
@@ -115,18 +115,18 @@ func TestCompactedViewIsAckedAgainAfterASeekAndAReconnect(t *testing.T) {
 		orders := s.subscription("t", compactedView(o.Type))
 		s.Handle(orders, servicetest.Always(nil))
 		s.Start()
-		s.expectRuns(0, "8", 0, "9")
+		s.expectRuns(1, "8", 1, "9")
 		s.awaitBacklog(0)
 
 		if err := orders.Seek(t.Context(), host.Earliest()); err != nil {
 			t.Fatal(err)
 		}
-		s.expectRuns(0, "8", 0, "9")
+		s.expectRuns(1, "8", 1, "9")
 		s.awaitBacklog(0)
 
 		p.CutAt(proxy.ToServer, proxy.Ack, 1, proxy.Before)
 		s.put("t", onTwoKeys(10, 10)...)
-		s.expectRuns(0, "10", 0, "10")
+		s.expectRuns(1, "10", 1, "10")
 		s.stop(0)
 	})
 }
@@ -137,9 +137,8 @@ func TestCumulativeAckDoesNotPassAnUnreadableMessage(t *testing.T) {
 		payload string
 		entries int64
 	}{
-		"corrupt":            {"bad!", 1},
-		"missing a chunk":    {"goodbad!", 2},
-		"possibly truncated": {"goodgood", 2},
+		"corrupt":         {"bad!", 1},
+		"missing a chunk": {"goodbad!", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -155,12 +154,11 @@ func TestCumulativeAckDoesNotPassAnUnreadableMessage(t *testing.T) {
 			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 4}, "t", texts(c.payload, "next")...)
 			s.Handle(s.subscription("t", o), servicetest.Always(nil))
 			s.Start()
-			s.expectRuns(0, "8", 0, "9", 0, "next")
+			s.expectRuns(1, "8", 1, "9", 1, "next")
 			s.stop(c.entries)
 
-			o.TrustChunks = true
-			direct := startService(t, o, servicetest.Always(nil))
-			direct.expectRuns(0, c.payload)
+			direct := startOn(t, s.Successor(), o, servicetest.Always(nil))
+			direct.expectRuns(1, c.payload)
 			direct.stop(0)
 		})
 	}
@@ -192,7 +190,7 @@ func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
 	waittest.Until(t, "11 is acked", func() bool { return first.counters().Acked == 3 })
 	first.Stop()
 
-	standby.expectRuns(0, "8", 0, "9", 0, "11")
+	standby.expectRuns(1, "8", 1, "9", 1, "11")
 	standby.b.AwaitBacklog(partition, sub, 0)
 	standby.Stop()
 }
@@ -218,15 +216,15 @@ func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
 			s.compact()
 			s.Handle(s.subscription("t", o), servicetest.Always(nil))
 			s.Start()
-			s.expectRuns(0, "9")
+			s.expectRuns(1, "9")
 			s.Stop()
 			if got := s.b.Backlog(s.topic("t"), sub); got != 9 {
 				t.Fatalf("got a backlog of %d, want 9", got)
 			}
 			s.awaitLog("acks individually", "skipped older messages")
 
-			direct := startService(t, o, servicetest.Always(nil))
-			direct.expectRuns(0, "8", 0, "9")
+			direct := startOn(t, s.Successor(), o, servicetest.Always(nil))
+			direct.expectRuns(1, "8", 1, "9")
 			direct.stop(0)
 		})
 	}
@@ -243,20 +241,19 @@ func TestFailoverAcksCumulativelyAfterAGapThatFollowsAnAckedMessage(t *testing.T
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := compactedView(settings.TypeFailover)
-			o.TrustChunks = true
 			s := startService(t, o, servicetest.Always(nil))
 			messages := texts("one", "two", "three")
 			for _, m := range messages {
 				m.Key = string(m.Payload)
 			}
 			s.putWith(producer, "t", messages...)
-			s.expectRuns(0, "one", 0, "two", 0, "three")
+			s.expectRuns(1, "one", 1, "two", 1, "three")
 			s.stop(0)
 			s.put("t", onTwoKeys(0, 9)...)
 			s.compact()
 
-			next := startService(t, o, servicetest.Always(nil))
-			next.expectRuns(0, "8", 0, "9")
+			next := startOn(t, s.Successor(), o, servicetest.Always(nil))
+			next.expectRuns(1, "8", 1, "9")
 			next.stop(0)
 		})
 	}

@@ -17,7 +17,6 @@ import (
 	"hash/crc32"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -52,11 +51,12 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 			return host.Retry(nil)
 		}
 		return nil
-	})
+	}, servicetest.QuickBackoff())
+	s.ExpectRoute(core.RetryNack)
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
 	s.Start()
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true}, "t", &lib.ProducerMessage{Payload: payload})
-	// This payload barely exceeds one chunk. The plugin needs the size recorded at publish time to tell that it is whole.
+	// This payload barely exceeds one chunk.
 	if _, err := out.Publish(t.Context(), payload[:5<<20+1]); err != nil {
 		t.Fatal(err)
 	}
@@ -67,15 +67,17 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	}
 }
 
-func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
+func TestChunksWithoutAnUncompressedSizeArriveWhole(t *testing.T) {
 	t.Parallel()
 	const size = 3000
+	var changed atomic.Bool
 	// The proxy removes uncompressed_size by changing its field number. The Python client omits that field too.
 	p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
 		if kind == proxy.Message {
 			entry := frame[8+binary.BigEndian.Uint32(frame[4:]):]
 			if i := bytes.LastIndex(entry, binary.AppendUvarint([]byte{9 << 3}, size)); i >= 0 {
 				entry[i] = 10 << 3
+				changed.Store(true)
 				binary.BigEndian.PutUint32(entry[2:], crc32.Checksum(entry[6:], crc32.MakeTable(crc32.Castagnoli)))
 			}
 		}
@@ -84,15 +86,12 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	payload := strings.Repeat("x", size)
-	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 3}, "t",
-		&lib.ProducerMessage{Payload: []byte(payload), Properties: map[string]string{"x-longshore-size": strconv.Itoa(size)}}, texts(payload)[0], texts("next")[0])
-	s.expectRuns(1, "next")
-	s.awaitLog("WARN", "may be truncated", s.topic("t"))
-	s.stop(6)
-
-	trusting := startService(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil)) // connects without the proxy
-	trusting.expectRuns(1, payload, 1, payload)
-	trusting.stop(0)
+	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 3}, "t", texts(payload)...)
+	s.expectRuns(1, payload)
+	s.stop(0)
+	if !changed.Load() {
+		t.Error("the proxy found no uncompressed size to remove")
+	}
 }
 
 // A proxy delays a message's second chunk until the library's timer for incomplete messages has fired.
@@ -122,7 +121,7 @@ func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 		defer c.Close(t.Context())
 		ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 		defer cancel()
-		o.ReceiverQueue, o.TrustChunks, o.InitialPosition = 5, true, settings.PositionEarliest
+		o.ReceiverQueue, o.InitialPosition = 5, settings.PositionEarliest
 		paused, err := c.Subscribe(ctx, registration(t, s.topic("t"), o))
 		if err != nil {
 			t.Fatal(err)
@@ -155,12 +154,12 @@ func TestCorruptMessageStaysUnacked(t *testing.T) {
 		s.Handle(s.subscription("t", o), servicetest.Always(nil))
 		s.Start()
 		id := s.put("t", texts("corrupt", "next")...)[0]
-		s.expectRuns(nthAttempt(o, 1), "next")
+		s.expectRuns(1, "next")
 		s.awaitLog("WARN", "stays unacked", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()))
 		s.stop(1)
 
-		direct := startService(t, o, servicetest.Always(nil))
-		direct.expectRuns(nthAttempt(o, 1), "corrupt")
+		direct := startOn(t, s.Successor(), o, servicetest.Always(nil))
+		direct.expectRuns(1, "corrupt")
 		direct.stop(0)
 	})
 }
@@ -239,7 +238,7 @@ func TestReadCompacted(t *testing.T) {
 	s.compact()
 	s.Handle(s.subscription("t", compactedView(settings.TypeExclusive)), servicetest.Always(nil))
 	s.Start()
-	s.expectRuns(0, "only", 0, "new")
+	s.expectRuns(1, "only", 1, "new")
 	s.stop(0)
 }
 
@@ -248,7 +247,7 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	s := newService(t, serviceOptions{})
 	name := "non-persistent://public/default/" + s.topic("t")
 	s.Handle(s.in.Subscription(name, host.Options(settings.SubscribeOptions{Subscription: sub})), servicetest.Always(host.Retry(nil)),
-		s.withDeadLetter(host.MaxAttempts(3), host.RetryTo(s.in.To(name)))...)
+		s.withDeadLetter(host.MaxAttempts(3), servicetest.QuickBackoff(), host.RetryTo(s.in.To(name)))...)
 	out := host.To[[]byte](s.Host, s.in.To(name))
 	s.Start()
 	s.Eventually("the broker can dispatch", func() bool {
@@ -277,14 +276,16 @@ func TestNewSubscriptionReadsTheBacklog(t *testing.T) {
 func TestPatternReadsATopicThatAppearedWhileTheServiceWasDown(t *testing.T) {
 	t.Parallel()
 	base := isolated(t, serviceOptions{}).base
+	h := servicetest.New(t)
 	for _, name := range []string{"first", "second"} {
-		s := newService(t, serviceOptions{base: base})
+		s := newService(t, serviceOptions{base: base, host: h})
 		s.Handle(s.subscription(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
 		s.put(name, texts("x")...)
 		s.Start()
 		servicetest.Expect(t, "runs", s.AwaitRuns(1), "persistent://"+s.run(name, 1, "x"))
 		s.b.AwaitBacklog(s.topic(name), sub, 0)
 		s.Stop()
+		h = s.Successor()
 	}
 }
 

@@ -21,8 +21,8 @@
 // case. Dead letters encode such headers in x-longshore-headers.
 //
 // Three properties are hidden from handlers. x-longshore-schema-crc ties the header
-// x-longshore-schema to its payload. x-longshore-size proves that a chunked message is
-// complete. x-longshore-empty marks an empty message without headers, which other users of
+// x-longshore-schema to its payload. x-longshore-size marks the chunks that longshore
+// publishes. x-longshore-empty marks an empty message without headers, which other users of
 // pulsar-client-go would drop. With compression, it marks every empty payload, which is sent as
 // null.
 //

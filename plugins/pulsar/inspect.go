@@ -72,9 +72,6 @@ func (r *reader) risks() []pluginapi.Finding {
 	if r.options.Temporary {
 		found.add("temporary", lost, "remove it")
 	}
-	if r.options.TrustChunks {
-		found.add("trust_chunks", "a chunked message from a producer that omits its size is delivered truncated, and acked", "remove it")
-	}
 	for i := range found {
 		found[i].Risk = true
 	}

@@ -113,7 +113,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	for options, words := range map[string]string{
 		`{"subscription":""}`:      "subscription; at least 1",
 		`{"read_compacted":true}`:  "read_compacted; shared; exclusive",
-		`{"chunking":{}}`:          "chunking; trust_chunks",
+		`{"chunking":{}}`:          "chunking; joined automatically",
 		`{"encryption":{}}`:        "encryption; not supported",
 		`{"schema":"json"}`:        "schema; publish option",
 		`{"subscription_type":""}`: "subscription_type; not known",

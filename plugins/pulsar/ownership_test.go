@@ -9,7 +9,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,7 +20,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -72,13 +70,7 @@ func startReplicas(t *testing.T, kind string, o serviceOptions, rules ...host.Ru
 
 // add creates a replica without starting it. The replica has MaxAttempts(1), so any failure is dead-lettered.
 func (r *replicas) add(t *testing.T, name string, o serviceOptions, gate <-chan struct{}) *service {
-	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	o.host = append(o.host, host.WithJournal(j))
 	s := newService(t, o)
-	s.CloseAtExit(j)
 	rules := append([]host.Rule{host.Workers(orderedKeys), host.ByKey(), host.LocalRetries(), host.MaxAttempts(1)}, r.rules...)
 	host.Handle(s.subscription("t", settings.SubscribeOptions{Type: r.kind, ConsumerName: name}), func(ctx context.Context, m *host.Message[[]byte]) error {
 		if gate != nil {
@@ -145,10 +137,10 @@ var sharedByKey = []string{settings.TypeFailover, settings.TypeKeyShared}
 
 func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 	t.Parallel()
-	for name, rules := range map[string][]host.Rule{"KeepOrder": {host.KeepOrder()}, "ByKey alone": nil} {
+	for name, rule := range map[string]host.Rule{"KeepOrder": host.KeepOrder(), "AllowReordering": host.AllowReordering()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := startReplicas(t, settings.TypeFailover, serviceOptions{}, rules...)
+			r := startReplicas(t, settings.TypeFailover, serviceOptions{}, rule)
 			second := r.join()
 			r.awaitEmpty(1) // Pulsar assigns partition 1 to the second consumer in name order
 			r.mu.Lock()
@@ -158,7 +150,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 			if got := r.cancelled.Load() - r.lapsed.Load(); got > moved || r.cancelled.Load() < moved {
 				t.Errorf("%d handlers were cancelled, want %d", got, moved)
 			}
-			if rules == nil { // order is guaranteed only with the KeepOrder rule
+			if name != "KeepOrder" { // order is guaranteed only with that rule
 				r.open()
 				r.awaitEmpty(0)
 				endAll(r.service, second)
@@ -172,7 +164,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 // Without KeepOrder no ownership runs out, so only the failover itself can cancel a handler.
 func TestFailoverCancelsHandlersDuringAShutdown(t *testing.T) {
 	t.Parallel()
-	r := startReplicas(t, settings.TypeFailover, serviceOptions{})
+	r := startReplicas(t, settings.TypeFailover, serviceOptions{}, host.AllowReordering())
 	r.Cancel()
 	waittest.Until(t, "the first replica shuts down", func() bool { return strings.Contains(r.Log.String(), "host is shutting down") })
 	second := r.join()
@@ -185,7 +177,7 @@ func TestFailoverCancelsHandlersDuringAShutdown(t *testing.T) {
 
 func TestFailoverCancelsHandlersAfterAnUnloadWithoutKeepOrder(t *testing.T) {
 	t.Parallel()
-	r := startReplicas(t, settings.TypeFailover, serviceOptions{})
+	r := startReplicas(t, settings.TypeFailover, serviceOptions{}, host.AllowReordering())
 	r.b.Unload(r.topic("t"))
 	r.Eventually("all handlers are cancelled", func() bool { return r.cancelled.Load() >= orderedKeys })
 	r.open()
@@ -249,7 +241,7 @@ func TestFailoverConsumerIsReplacedOnceIfItStartsAfterAGap(t *testing.T) {
 			}
 			s := newService(t, serviceOptions{url: p.URL()})
 			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: tt.chunked, ChunkMaxMessageSize: 3}, "t", texts("first", "second")...)
-			o := settings.SubscribeOptions{Type: settings.TypeFailover, InitialPosition: settings.PositionEarliest, TrustChunks: true}
+			o := settings.SubscribeOptions{Type: settings.TypeFailover, InitialPosition: settings.PositionEarliest}
 			handled := make(chan string, 2)
 			s.Handle(s.subscription("t", o), func(m *host.Message[[]byte]) error {
 				handled <- string(m.Value)
@@ -387,7 +379,7 @@ func TestFailoverStartsWithOneConsumerAtTheLatestMessage(t *testing.T) {
 	s.put("t", texts("old")...)
 	s.Start()
 	s.put("t", texts("new")...)
-	s.expectRuns(0, "new") // the attempt is 0, because failover subscriptions do not count deliveries
+	s.expectRuns(1, "new")
 	if n := p.Count(proxy.ToServer, proxy.Subscribe); n != 1 {
 		t.Errorf("got %d consumers, want 1", n)
 	}
@@ -427,24 +419,18 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 // The proxy drops the only message, so the consumer is made active and then receives nothing.
 func TestFailoverConsumerThatIsActiveButReceivesNothingIsReplaced(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		rules       []host.Rule
-		wantAttempt int
-	}{
-		"default":   {},
-		"KeepOrder": {rules: []host.Rule{host.ByKey(), host.KeepOrder(), host.LocalRetries()}, wantAttempt: 1},
-	} {
+	for name, rules := range map[string][]host.Rule{"default": nil, "KeepOrder": {host.ByKey(), host.KeepOrder()}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := proxy.Start(t, broker.Broker(t).Address())
 			p.Drop(proxy.ToClient, proxy.Message, 1)
 			s := newService(t, serviceOptions{url: p.URL()})
-			s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil), tt.rules...)
+			s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil), rules...)
 			s.b.CreateSubscription(s.topic("t"), sub)
 			s.put("t", texts("stuck")...)
 			s.Start()
 			s.awaitLog("Pulsar consumer is being recreated", "does not deliver the backlog")
-			s.expectRuns(tt.wantAttempt, "stuck")
+			s.expectRuns(1, "stuck")
 			s.stop(0)
 		})
 	}

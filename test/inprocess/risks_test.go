@@ -60,7 +60,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		{sqs.New(), "a", offlineSQS, nil, "dead", nil},
 		{sqs.New(), "a.fifo", offlineSQS, nil, "", nil},
 		{pulsar.New(), "a", cluster, nil, "dead", nil},
-		{pulsar.New(), "a", cluster, values{"temporary": true, "trust_chunks": true}, "", []string{"temporary", "trust_chunks"}},
+		{pulsar.New(), "a", cluster, temporary, "", []string{"temporary"}},
 		{pulsar.New(), "non-persistent://public/default/a", cluster, nil, "", []string{"name"}},
 		{pulsar.New(), "a", values{"url": "pulsar://127.0.0.1:1", "dead_letter_subscription": ""}, values{"subscription": "s"}, "dead", []string{"DeadLetterTo"}},
 		{file.New(), "a", path, group, "dead", nil},

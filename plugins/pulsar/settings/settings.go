@@ -162,19 +162,12 @@ type SubscribeOptions struct {
 	// ReadCompacted reads the topic's compacted view. Needs the type exclusive or failover. A
 	// batched message without key, payload or properties is skipped as compacted.
 	ReadCompacted bool `json:"read_compacted,omitempty" doc:"Reads the topic's compacted view. Needs the type exclusive or failover."`
-	// TrustChunks delivers chunked messages that cannot be proven complete. Unsafe with
-	// uncompressed Python or C++ producers.
-	//
-	// The client library returns only the last chunk if the producer omits the uncompressed size.
-	// By default, a chunked message is therefore delivered only if longshore published it, or if it
-	// exceeds the broker's limit by more than 10 KiB.
-	TrustChunks bool `json:"trust_chunks,omitempty" doc:"Delivers chunked messages that cannot be proven complete. Unsafe with uncompressed Python or C++ producers."`
 	// Temporary makes the subscription non-durable: the broker deletes it, with its backlog, when
 	// its last consumer disconnects. It then restarts at InitialPosition. It ignores ReceiverBytes,
 	// and allows no seek or AckTimeout.
 	Temporary bool `json:"temporary,omitempty" doc:"Makes the subscription non-durable: the broker deletes it, with its backlog, when its last consumer disconnects."`
 
-	_ struct{} `unsupported:"chunking" fix:"remove it: chunks are joined automatically; see trust_chunks"`
+	_ struct{} `unsupported:"chunking" fix:"remove it: chunks are joined automatically"`
 	_ struct{} `unsupported:"encryption" fix:"use TLS, or encrypt payloads in your application"`
 	_ struct{} `unsupported:"schema" fix:"use the publish option schema; received payloads are not decoded"`
 }

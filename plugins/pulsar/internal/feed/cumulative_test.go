@@ -46,6 +46,18 @@ func TestCumulativeAckPassesOnlyEntriesThatReachedTheLane(t *testing.T) {
 	}
 }
 
+func TestCumulativeAckDoesNotPassAMessageThatThePluginCannotRead(t *testing.T) {
+	var entries tally
+	for entry, readable := range []bool{false, true} {
+		id := lib.NewMessageID(7, int64(entry), -1, 0)
+		entries.receive(id, 1)
+		entries.queue(id)
+		if entries.take(id, readable) {
+			t.Errorf("entry %d allows a cumulative ack", entry)
+		}
+	}
+}
+
 func TestConsumerSendsNoCumulativeAckAfterItsSeek(t *testing.T) {
 	c := &consumer{} // there is no library consumer, so any attempt to send the ack panics
 	c.ctx, c.cancel = context.WithCancelCause(t.Context())

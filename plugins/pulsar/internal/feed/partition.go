@@ -249,7 +249,7 @@ func (p *partition) awaitReconnect(c *consumer) {
 // appendMessage decodes m, or leaves it unacked if it is unreadable.
 func (p *partition) appendMessage(c *consumer, entry []intake.Message, m lib.Message) []intake.Message {
 	o := &p.feed.config.Options
-	if reason := message.Unreadable(m, p.client.MaxMessageSize(), o.TrustChunks); reason != "" {
+	if reason := message.Unreadable(m); reason != "" {
 		unreadable := c.arrivals.unreadable.Add(1)
 		if time.Since(p.warnedAt) >= time.Minute {
 			p.warnedAt = time.Now()

@@ -111,22 +111,13 @@ const MaxSize = 64 << 20
 // maxHeaders is the maximum number of headers that a host accepts in a message.
 const maxHeaders = 64 << 10
 
-// framePadding is how far the library lets a frame exceed the broker's size limit.
-const framePadding = 10 << 10
-
 // Unreadable returns the reason why m must not reach a handler, or "" if m is readable.
-//
-// If a producer omits the uncompressed size, the library returns only the last chunk
-// of a message. A payload is provably complete if it is larger than any chunk can be,
-// or if it has the size that a longshore publisher recorded.
-func Unreadable(m lib.Message, brokerLimit int, trustChunks bool) string {
-	switch size := len(m.Payload()); {
+func Unreadable(m lib.Message) string {
+	switch {
 	case m.GetEncryptionContext() != nil:
 		return "it is encrypted; consume it with a client that has the key"
-	case size > MaxSize:
+	case len(m.Payload()) > MaxSize:
 		return "it is larger than 64 MiB; consume it with another client"
-	case !chunked(m.ID()), trustChunks, size > brokerLimit+framePadding, m.Properties()[sizeProperty] == strconv.Itoa(size):
-		return ""
 	}
-	return "it is chunked and may be truncated; enable compression at the producer, then set trust_chunks"
+	return ""
 }

@@ -38,7 +38,7 @@ const (
 // Properties that handlers never see.
 const (
 	emptyProperty = "x-longshore-empty" // added to empty messages, which the library discards unless they have a property
-	sizeProperty  = "x-longshore-size"  // holds the payload's size, to prove that a chunked payload is complete
+	sizeProperty  = "x-longshore-size"  // holds the payload's size, and marks longshore's chunks for Entry.Repair
 
 	checksumProperty = "x-longshore-schema-crc" // a checksum of the payload that core.SchemaHeader describes
 )
