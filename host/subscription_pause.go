@@ -29,8 +29,8 @@ type pauseState struct {
 // a pause can lose messages. See [SubscriptionHealth.DropsOverflow].
 //
 // A host with a paused subscription is still ready, but does not shut down on its
-// own because messages may be unread. Shutdown works as usual, and first handles
-// waiting messages that would otherwise be lost.
+// own because messages may be unread. At shutdown, waiting messages that would
+// otherwise be lost go to the journal. Without a journal, they are handled first.
 func (s *Subscription) Pause() {
 	s.mustExist("Subscription.Pause")
 	s.pause(true)
