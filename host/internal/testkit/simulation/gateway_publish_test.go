@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -158,10 +159,13 @@ func (p *gatewayProcess) noteFailedCall(r *reading, err error) {
 }
 
 // beginCatchUp notes which messages must run before new ones, now that the process has reconnected. Publish
-// promises that to one replica, unless it has restarted or its backlog is too long.
-func (p *gatewayProcess) beginCatchUp() {
+// promises that to one replica after an outage of a second, unless it has restarted or its backlog is too long.
+// The changelog also excepts a second outage that interrupts the backlog of the first.
+func (p *gatewayProcess) beginCatchUp(outage time.Duration) {
 	g := p.g
-	if !g.callsPublish() || g.Replicas > 1 || g.entries > maxCatchUp || p.running.Err() != nil {
+	interrupted := slices.ContainsFunc(g.readings, func(r *reading) bool { return r.entries > 0 && r.storedAs <= p.storesAtConnect })
+	p.storesAtConnect = g.stores
+	if g.Replicas > 1 || outage < time.Second || g.entries > maxCatchUp || interrupted || p.running.Err() != nil {
 		return
 	}
 	g.catchUp = catchUp{since: g.now(), backlog: make(map[*reading]bool)}

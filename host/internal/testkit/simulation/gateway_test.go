@@ -212,6 +212,8 @@ type gatewayProcess struct {
 	// deadline is when the process was killed, or when its shutdown times out. The host must record all
 	// earlier receipts. g.mu guards it.
 	deadline time.Duration
+	// storesAtConnect is gateway.stores at the uplink's latest connect. g.mu guards it.
+	storesAtConnect int
 }
 
 // note adds an event of this process to the history. r may be nil. The caller holds g.mu.

@@ -331,7 +331,7 @@ func (u *uplink) connect() {
 	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Up: true}) })
 	u.send()
 	if g.callsPublish() { // stored messages need a worker, and not only the link
-		u.p.beginCatchUp()
+		u.p.beginCatchUp(g.now() - u.lostAt)
 	} else {
 		u.watchDrain()
 	}

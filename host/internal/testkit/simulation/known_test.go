@@ -81,6 +81,9 @@ var knownSeeds = []knownSeed{
 	{seed: 30, run: publishRun, open: dropsInCatchUp},
 	{seed: 334, run: publishRun, open: dropsInCatchUp},
 	{seed: 388, run: publishRun, open: dropsInCatchUp},
+	// The destination counts as failing during a silent cut, before the plugin disconnects. After the reconnect, new
+	// messages do not wait for the stored ones.
+	{seed: 649297821, run: publishRun, open: `^problem: "` + string(checkCatchUp)},
 }
 
 // openScenarios has the fixed scenarios that fail, by name, with a pattern like that of knownSeed.open.
