@@ -39,10 +39,10 @@ func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("x", source)
-					h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+					h := host.New(withJournal(), b.Replace(), hosttest.Logger(t))
 					e := h.Endpoint("shop", host.Plugin{Name: "pipe"}, nil)
 					sub, own := e.Subscription("x"), host.To[string](h, e.To("x"))
-					rules := []host.Rule{host.MaxAttempts(3)}
+					rules := []host.Rule{host.RetryTo(e.To("x")), host.Backoff(host.Constant(time.Millisecond))}
 					if name == "tripped" {
 						rules = append(rules, host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Hour}))
 					}
@@ -84,7 +84,7 @@ func TestReceiptsWithinAHandler(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("x", source)
-					h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+					h := host.New(withJournal(), b.Replace(), hosttest.Logger(t))
 					e := h.Endpoint("shop", host.Plugin{Name: "pipe"}, nil)
 					own := host.To[order](h, e.To("x"))
 					var got []int
@@ -116,7 +116,7 @@ func TestDefaultWindowIsFixed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b, release := hosttest.NewBroker(), make(chan struct{})
 			defer close(release)
-			h := host.New(host.WithDefaults(host.Lossy()), hosttest.Logger(t))
+			h := host.New(withJournal(), hosttest.Logger(t))
 			host.Handle(h.Endpoint("in", b.Plugin(source), nil).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 				<-release
 				return nil

@@ -30,8 +30,13 @@ type bench struct {
 // startBench starts a host whose subscription has the capabilities in source. The handler records each payload,
 // and then calls the function handle unless it is nil.
 func startBench(t *testing.T, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
+	return startBenchWith(t, []host.Option{withJournal()}, source, handle, rules...)
+}
+
+// startBenchWith is like startBench, but the host has no journal unless opts give it one.
+func startBenchWith(t *testing.T, opts []host.Option, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
 	b := &bench{Broker: hosttest.NewBroker(), began: time.Now()}
-	h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+	h := host.New(append(opts, b.Replace(), hosttest.Logger(t))...)
 	in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 	b.Source("orders", source)
 	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -213,9 +218,9 @@ func TestUnavailablePublishIsTriedAgain(t *testing.T) {
 
 // If the dead-letter publish keeps failing, the message is requeued. It is dead-lettered after the
 // destination recovers, so nothing is lost.
-func TestUnavailablePublishRequeuesTheMessage(t *testing.T) {
+func TestUnavailablePublishRequeuesTheMessageWithoutAJournal(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+		b := startBenchWith(t, nil, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 		b.FailPublishes("dead", hosttest.Unavailable, hosttest.Always)
 		b.deliver("one")
 		v := b.WaitVerdicts(t, "orders", 1)[0]
@@ -231,9 +236,9 @@ func TestUnavailablePublishRequeuesTheMessage(t *testing.T) {
 }
 
 // If the dead-letter publish is refused permanently, the message is requeued and runs again a second later.
-func TestRefusedPublishRequeuesTheMessage(t *testing.T) {
+func TestRefusedPublishRequeuesTheMessageWithoutAJournal(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+		b := startBenchWith(t, nil, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 		b.FailPublishes("dead", hosttest.Refused, 1)
 		b.deliver("one")
 		b.service.Wait()

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -92,11 +93,14 @@ func TestBackoffUsesTheFakeClock(t *testing.T) {
 	})
 }
 
+// withJournal gives a host the journal that StartService would give it.
+func withJournal() host.Option { return host.WithJournal(memjournal.New().Open("replica", nil)) }
+
 func TestHandledReturnsTheVerdict(t *testing.T) {
 	both(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		b.Source("orders", hosttest.DelayQueue())
-		h := host.New(host.WithDefaults(host.Lossy()), b.Replace())
+		b.Source("orders", hosttest.CountingTopic())
+		h := host.New(withJournal(), b.Replace())
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if m.Header("again") != "" {
@@ -124,13 +128,13 @@ func TestHostEndsByItself(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h := host.New(host.WithDefaults(host.Lossy()))
-				in := h.Endpoint("in", b.Plugin(hosttest.DelayQueue()), nil)
+				h := host.New(withJournal())
+				in := h.Endpoint("in", b.Plugin(hosttest.CountingTopic()), nil)
 				tries := 0
 				host.Handle(in.Subscription("a"), func(context.Context, *host.Message[[]byte]) error {
 					tries++
 					if tries < 3 {
-						return host.RetryAfter(time.Hour, nil)
+						return host.RetryAfter(time.Minute, nil)
 					}
 					return nil
 				})
@@ -140,7 +144,7 @@ func TestHostEndsByItself(t *testing.T) {
 				if err := hosttest.Start(t, h, b).Ended(); err != nil {
 					t.Error(err)
 				}
-				if got, want := fmt.Sprint(b.Verdicts("a")), "[1 requeue after 1h0m0s 1 requeue after 1h0m0s, attempt 2 1 ack, attempt 3]"; got != want {
+				if got, want := fmt.Sprint(b.Verdicts("a")), "[1 requeue after 1m0s 1 requeue after 1m0s, attempt 2 1 ack, attempt 3]"; got != want {
 					t.Errorf("got %v, want %v", got, want)
 				}
 			})
@@ -157,9 +161,9 @@ func TestSourcesAndDestinationsAreSwitched(t *testing.T) {
 		small := hosttest.Stored()
 		small.MaxBytes = 3
 		b.Destination("out", small)
-		h := host.New(host.WithDefaults(host.Lossy()), b.Replace())
+		h := host.New(withJournal(), b.Replace())
 		in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
-		host.Handle(in.Subscription("log"), acks, host.RetryTo(in.To("again")))
+		host.Handle(in.Subscription("log"), acks)
 		host.Handle(in.Subscription("stream"), acks)
 		host.Handle(in.Subscription("mixed"), acks)
 		out := host.To[[]byte](h, in.To("out"))

@@ -26,14 +26,14 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
 				b.Source("orders", hosttest.Log())
-				h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+				h := host.New(withJournal(), b.Replace(), hosttest.Logger(t))
 				in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
 				var calls atomic.Int32
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 					calls.Add(1)
 					time.Sleep(time.Second)
 					return nil
-				}, host.Workers(2), host.RetryTo(in.To("again")))
+				}, host.Workers(2))
 				s := hosttest.Start(t, h, b)
 				b.Deliver("orders", hosttest.Text("1"), hosttest.Text("2"), hosttest.Text("3"), hosttest.Text("4"))
 				time.Sleep(1500 * time.Millisecond)
@@ -49,7 +49,8 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 }
 
 // A stream does not report "caught up" while handlers are running, because they may still produce retry
-// copies. With a window of 1, those copies have to wait at the broker.
+// copies. With a window of 1, those copies have to wait at the broker. A lossy subscription without a
+// journal publishes them at once.
 func TestStreamCatchesUpWithItsCopies(t *testing.T) {
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) {

@@ -27,7 +27,7 @@ func TestEveryProfileRetries(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
 				b.Source("orders", source)
-				h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+				h := host.New(withJournal(), b.Replace(), hosttest.Logger(t))
 				var runs []string
 				began := time.Now()
 				host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -51,7 +51,7 @@ func TestOrdersKeysHoldsAKeyUntilItsLeaseExpires(t *testing.T) {
 		source.OrdersKeys = true
 		b := hosttest.NewBroker()
 		b.Source("orders", source)
-		h := host.New(host.WithDefaults(host.Lossy()), b.Replace(), hosttest.Logger(t))
+		h := host.New(withJournal(), b.Replace(), hosttest.Logger(t))
 		var handled []string
 		host.Handle(h.Endpoint("in", host.Plugin{Name: "x"}, nil).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			handled = append(handled, string(m.Value))

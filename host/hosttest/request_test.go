@@ -148,7 +148,8 @@ func TestSlowResponders(t *testing.T) {
 	})
 }
 
-// A message that is retried endlessly makes Wait fail after 1,000 deliveries.
+// A message that is retried endlessly makes Wait fail after 1,000 deliveries. The subscription is lossy and has
+// no journal, so that every retry goes through the broker.
 func TestReturnLimit(t *testing.T) {
 	for name, source := range map[string]core.Capabilities{"requeued": hosttest.Queue(), "copied": hosttest.Stream()} {
 		t.Run(name, func(t *testing.T) {

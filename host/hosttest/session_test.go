@@ -11,15 +11,16 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 func TestNextHostGetsTheUnackedMessages(t *testing.T) {
 	for name, source := range map[string]core.Capabilities{"Group": hosttest.Group(), "Session": hosttest.Session()} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := hosttest.NewBroker()
+				b, db := hosttest.NewBroker(), memjournal.New()
 				start := func(handle func(context.Context, *host.Message[[]byte]) error) *hosttest.Service {
-					h := host.New(host.WithDefaults(host.Lossy()), host.WithDrainLimit(time.Second), hosttest.Logger(t))
+					h := host.New(host.WithJournal(db.Open("replica", nil)), host.WithDrainLimit(time.Second), hosttest.Logger(t))
 					host.Handle(h.Endpoint("in", b.Plugin(source), nil).Subscription("orders"), handle)
 					return hosttest.Start(t, h, b)
 				}

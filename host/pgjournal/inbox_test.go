@@ -120,7 +120,7 @@ func TestReplayedDeadLetterIsStillADuplicate(t *testing.T) {
 			return errRefused
 		}
 		return book(ctx, m)
-	}, host.Inbox(), host.StoreDeadLetters())
+	}, host.Inbox(), host.MaxAttempts(1))
 	n.broker.Double("orders", 1)
 	n.broker.Deliver("orders", hosttest.Text("x"))
 	n.service.Wait()

@@ -66,7 +66,7 @@ func TestEndlessOutboxWaitStopsNoOtherMessageAndAnOperatorCanSeeAndEndIt(t *test
 		"broker is down": func(n *node) core.Destination {
 			other := hosttest.NewBroker()
 			// Without Replace, each endpoint keeps its own broker.
-			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger()), host.WithDefaults(host.Lossy()))
+			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger()))
 			n.bus = n.Endpoint("bus", n.broker.Plugin(hosttest.Queue()), nil)
 			to := n.Endpoint("other", other.Plugin(hosttest.Queue()), nil).To("stuck")
 			n.start(nil)

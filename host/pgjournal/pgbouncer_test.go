@@ -53,7 +53,7 @@ func TestEverythingWorksThroughPgBouncer(t *testing.T) {
 	journals := []*Journal{open(t, defaults, "shop"), open(t, app, "shop")}
 	b := hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))
 	for i, j := range journals {
-		h := host.New(b.Replace(), hosttest.Logger(t), host.WithJournal(j), host.WithDefaults(host.Lossy()))
+		h := host.New(b.Replace(), hosttest.Logger(t), host.WithJournal(j))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.Handle(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if !fixed.Load() && (m.Attempt() == 1 || string(m.Value) == "bad") {

@@ -50,7 +50,8 @@ func newNode(t *testing.T, pool *pgxpool.Pool, opts ...host.Option) *node {
 func newNodeOn(t *testing.T, j *Journal, opts ...host.Option) *node {
 	n := &node{t: t, journal: j, broker: hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))}
 	logger := slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &n.log), nil))
-	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(logger), host.WithDefaults(host.Lossy()))...)
+	quickRetries := host.WithDefaults(host.Backoff(host.Constant(time.Millisecond)))
+	n.Host = host.New(append(opts, n.broker.Replace(), host.WithJournal(n.journal), host.WithLogger(logger), quickRetries)...)
 	n.bus = n.Endpoint("bus", host.Plugin{Name: "mqtt"}, nil)
 	n.broker.Source("orders", hosttest.Session())
 	return n
@@ -122,8 +123,8 @@ func TestLocalRetriesReplaceCopiesButNotNativeRequeues(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
 	for source, verdicts := range map[*core.Capabilities][]core.VerdictKind{
-		new(hosttest.Session()):       {core.VerdictAck},
-		new(hosttest.CountingQueue()): {core.VerdictRequeue, core.VerdictAck},
+		new(hosttest.Session()): {core.VerdictAck},
+		new(hosttest.NATS()):    {core.VerdictRequeue, core.VerdictAck},
 	} {
 		n := newNode(t, pool)
 		n.broker.Source("orders", *source)
@@ -134,7 +135,7 @@ func TestLocalRetriesReplaceCopiesButNotNativeRequeues(t *testing.T) {
 				return errRefused
 			}
 			return nil
-		}, host.MaxAttempts(3), host.StoreDeadLetters())
+		})
 		n.broker.Deliver("orders", hosttest.Text("x"))
 		seen.await(t, "1", "2")
 		succeed(t, n.service.Stop())

@@ -98,7 +98,7 @@ func newTransportShop(t *testing.T, opts ...Option) (*shop, *schemaBroker) {
 	r, err := FromTransport(opts...)
 	check(t, err)
 	s := &shop{server: newServer(t), registry: r}
-	s.host = host.New(host.WithDefaults(host.Lossy()), host.WithCodec(r.Codec()), host.WithCodec(s.server.client().Codec()), hosttest.Logger(t))
+	s.host = host.New(servicetest.WithJournal(t), host.WithCodec(r.Codec()), host.WithCodec(s.server.client().Codec()), hosttest.Logger(t))
 	b := attachSchemaBroker(s.host, "broker")
 	s.broker, s.endpoint = b.Broker, b.endpoint
 	s.rules = []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(s.endpoint.To("dead"))}
@@ -262,15 +262,15 @@ func TestSchemaHeaderIsKeptIfItFitsAndOtherwiseLogged(t *testing.T) {
 		want       core.Headers
 	}{
 		"retry copy": {2, func(sub *host.Subscription, to core.Destination) {
-			host.Handle(sub, fail, host.MaxAttempts(2), host.RetryTo(to))
+			host.Handle(sub, fail, host.MaxAttempts(2), servicetest.QuickBackoff(), host.RetryTo(to))
 		}, servicetest.Headers("tenant", "north", core.CountHeader, "1")},
 		"forward": {1, func(sub *host.Subscription, to core.Destination) {
-			host.Handle[[]byte](sub, nil, host.Forward(to), host.LocalRetries())
+			host.Handle[[]byte](sub, nil, host.Forward(to))
 		}, servicetest.Headers("tenant", "north")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log logtest.Log
-			h := host.New(host.WithDefaults(host.Lossy()), host.WithLogger(log.Logger()))
+			h := host.New(servicetest.WithJournal(t), host.WithLogger(log.Logger()))
 			b := attachSchemaBroker(h, "broker")
 			b.Destination("next", core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, MaxHeaders: tt.maxHeaders})
 			b.Source("orders", core.Capabilities{})

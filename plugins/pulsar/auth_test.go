@@ -188,10 +188,10 @@ func testRefusedSecondConnection(t *testing.T, b *pulsarbroker.Broker) {
 	}
 }
 
-// Without permission for the dead-letter topic, the failed message stays unacked while others are handled.
+// Without permission for the dead-letter topic, the failed message waits in the journal while others are handled.
 // Once the permission is granted, the message is dead-lettered without running its handler again.
 func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
-	s := isolated(t, serviceOptions{broker: b, host: []host.Option{host.WithPublishLimit(2 * time.Second)}, set: func(set *settings.Settings) {
+	s := isolated(t, serviceOptions{broker: b, host: servicetest.New(t, host.WithPublishLimit(2*time.Second)), set: func(set *settings.Settings) {
 		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()
 	}})
 	b.GrantTopic(s.topic("t"), "shop", "consume")
@@ -206,10 +206,8 @@ func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
 	s.awaitLog("L-COPY", s.topic("q"))
 	s.put("t", texts("fine")...)
 	servicetest.Expect(t, "runs", s.AwaitStarted(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
-	s.awaitBacklog(1)
+	s.Eventually("the dead letter is parked", func() bool { return s.counters().Parked == 1 })
 	b.GrantTopic(s.topic("q"), "shop", "produce", "consume")
+	s.Eventually("the dead letter is published", func() bool { return b.Stats(s.topic("q")).MsgInCounter > 0 })
 	s.stop(0)
-	if b.Stats(s.topic("q")).MsgInCounter == 0 || s.Log.CountCode("L-LOST") > 0 {
-		t.Errorf("the message is lost:\n%s", s.Log)
-	}
 }

@@ -125,6 +125,6 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	first.Stop()
 	second.Eventually("the second consumer is ready", second.Ready)
 	second.put("t", texts("x")...)
-	second.expectRuns(0, "x")
+	second.expectRuns(1, "x")
 	second.stop(0)
 }

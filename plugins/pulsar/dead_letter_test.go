@@ -30,7 +30,8 @@ func TestAttemptLimitDeadLettersTheWholeMessage(t *testing.T) {
 	forEachType(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
 		const payload = "payload \x00\xff"
 		s := newService(t, serviceOptions{})
-		s.Handle(s.subscription("t", o), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(3))...)
+		s.Handle(s.subscription("t", o), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(3), servicetest.QuickBackoff())...)
+		s.ExpectRoute(core.RetryNack)
 		s.Start()
 		event := time.UnixMilli(1_700_000_000_123)
 		own := map[string]string{"Tenant": "a", "grüße": "☕", "empty": "", core.CountHeader: "5"}
@@ -84,9 +85,9 @@ func TestDeadLetterIsStoredBeforeTheAck(t *testing.T) {
 	}
 }
 
-func TestAckTimeoutsCountAsAttempts(t *testing.T) {
+func TestAckTimeoutsCountAsAttemptsWithoutAJournal(t *testing.T) {
 	t.Parallel()
-	s := newService(t, serviceOptions{})
+	s := newService(t, serviceOptions{host: servicetest.NewWithoutJournal(t)})
 	o := settings.SubscribeOptions{AckTimeout: core.Duration(time.Second)}
 	s.Handle(s.subscription("t", o), servicetest.Always(host.Leave()), s.withDeadLetter(host.MaxAttempts(2))...)
 	s.Start()

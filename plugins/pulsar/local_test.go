@@ -6,13 +6,11 @@ package pulsar_test
 
 import (
 	"errors"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -22,7 +20,7 @@ func TestLocalRetriesLimitAttemptsOnFailover(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
 	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(errors.New("no")),
-		s.withDeadLetter(host.LocalRetries(), host.MaxAttempts(3))...)
+		s.withDeadLetter(host.MaxAttempts(3), servicetest.QuickBackoff())...)
 	s.Start()
 	s.put("t", texts("x")...)
 	s.expectRuns(1, "x", 2, "x", 3, "x")
@@ -32,21 +30,16 @@ func TestLocalRetriesLimitAttemptsOnFailover(t *testing.T) {
 
 func TestLocalBackoffThatReachesAckTimeoutNeedsJournal(t *testing.T) {
 	t.Parallel()
-	build := func(opts ...host.Option) *service {
-		s := newService(t, serviceOptions{host: opts})
+	build := func(h *servicetest.Service) *service {
+		s := newService(t, serviceOptions{host: h})
 		s.Handle(s.subscription("t", settings.SubscribeOptions{AckTimeout: core.Duration(time.Hour)}), servicetest.Always(errors.New("no")),
 			host.LocalRetries(), host.Backoff(host.Constant(time.Hour)))
 		return s
 	}
-	s := build()
+	s := build(servicetest.NewLossy(t))
 	s.ExpectRefused(s.topic("t"), "Backoff", "ack timeout of 1h", "add a journal")
 
-	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer j.Close()
-	s = build(host.WithJournal(j))
+	s = build(servicetest.New(t))
 	s.Start()
 	s.put("t", texts("x")...)
 	s.expectRuns(1, "x")

@@ -26,6 +26,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
@@ -142,7 +143,7 @@ func TestReconnectKeepsOrderAndDeduplicates(t *testing.T) {
 	t.Parallel()
 	const n = 30
 	p := proxy.Start(t, broker.Broker(t).Address())
-	s := isolated(t, serviceOptions{url: p.URL(), host: []host.Option{host.StayUp()}})
+	s := isolated(t, serviceOptions{url: p.URL(), host: servicetest.New(t, host.StayUp())})
 	s.b.EnableDeduplication(s.namespace())
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("q")))
 	s.Start()
@@ -182,7 +183,7 @@ func TestBlockedTopicFailsOnlyItsOwnMessages(t *testing.T) {
 		core.FaultExhausted: func(s *service) { s.b.SetBacklogQuota(s.namespace(), 10, "producer_exception") },
 		core.FaultConflict:  func(s *service) { s.b.Admin(http.MethodPost, "persistent/"+s.topic("t")+"/terminate", nil, nil) },
 	} {
-		s := isolated(t, serviceOptions{host: []host.Option{host.StayUp()}})
+		s := isolated(t, serviceOptions{host: servicetest.New(t, host.StayUp())})
 		s.b.CreateSubscription(s.topic("t"), sub)
 		blocked, other := host.To[[]byte](s.Host, s.in.To(s.topic("t"))), host.To[[]byte](s.Host, s.in.To(rand.Text()))
 		s.Start()

@@ -15,6 +15,7 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -133,7 +134,7 @@ func TestThreeHostsShareMessages(t *testing.T) {
 		}
 		return nil
 	}
-	all, h := startHosts(t, 3, settings.SubscribeOptions{}, failing, host.Workers(4))
+	all, h := startHosts(t, 3, settings.SubscribeOptions{}, failing, host.Workers(4), servicetest.QuickBackoff())
 	all[0].put("t", numbered(n)...)
 	runs := h.await(all[0], n+2)
 	all[0].awaitBacklog(0)
@@ -163,7 +164,7 @@ func TestThreeHostsKeepTheOrderOfKeys(t *testing.T) {
 	for i := range 20 {
 		keys = append(keys, fmt.Sprint("ship ", i))
 	}
-	all, h := startHosts(t, 3, settings.SubscribeOptions{Type: settings.TypeKeyShared}, nil, host.Workers(4), host.ByKey())
+	all, h := startHosts(t, 3, settings.SubscribeOptions{Type: settings.TypeKeyShared}, nil, host.Workers(4), host.ByKey(), host.AllowReordering())
 	all[0].put("t", numbered(n, keys...)...)
 	runs := h.await(all[0], n)
 	all[0].awaitBacklog(0)
@@ -277,7 +278,7 @@ func TestUnloadResetsCounts(t *testing.T) {
 		close(held)
 		<-release
 		return nil
-	}, host.Workers(2))
+	}, host.Workers(2), servicetest.QuickBackoff())
 	s := all[0]
 	s.put("t", numbered(1)...)
 	waittest.Receive(t, held)
@@ -341,7 +342,7 @@ func TestKeySharedWhileScaling(t *testing.T) {
 				return host.RetryAfter(300*time.Millisecond, nil)
 			}
 			return nil
-		}, host.Workers(4), host.ByKey())
+		}, host.Workers(4), host.ByKey(), host.AllowReordering())
 		s.Start()
 		t.Cleanup(func() { endAll(s) })
 		return s

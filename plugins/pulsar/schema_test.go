@@ -70,7 +70,7 @@ type shop struct {
 func newShop(t *testing.T, o serviceOptions, opts ...schemaregistry.Option) *shop {
 	registry, err := schemaregistry.FromTransport(opts...)
 	must(t, err)
-	o.host = append(o.host, host.WithCodec(registry.Codec()))
+	o.host = servicetest.New(t, host.WithCodec(registry.Codec()))
 	if o.set == nil {
 		o.set = func(set *settings.Settings) { set.AdminURL = settings.URL(broker.Broker(t).WebURL()) }
 	}
@@ -176,19 +176,15 @@ func TestReadersSchemaAddsDefaultsToPythonsRecords(t *testing.T) {
 
 func TestSchemaSurvivesRetriesDeadLettersExportsAndReplays(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "retries.db")
-	j, err := journal.Open(path)
-	must(t, err)
-	s := newShop(t, serviceOptions{host: []host.Option{host.WithJournal(j)}})
-	s.CloseAtExit(j)
+	s := newShop(t, serviceOptions{})
 	fail := func(*host.Message[order]) error { return errors.New("no") }
-	s.handle("t", fail, s.withDeadLetter(host.LocalRetries(), host.Backoff(host.Constant(time.Millisecond)), host.MaxAttempts(2))...)
-	s.handle("q", fail, host.MaxAttempts(1), host.StoreDeadLetters())
+	s.handle("t", fail, s.withDeadLetter(host.LocalRetries(), servicetest.QuickBackoff(), host.MaxAttempts(2))...)
+	s.handle("q", fail, host.MaxAttempts(1))
 	s.Start()
 	s.python("t", "avro:second")
 	s.expect(secondOrder, secondOrder, secondOrder)
 
-	admin, err := journal.OpenAdmin(path)
+	admin, err := journal.OpenAdmin(s.JournalPath)
 	must(t, err)
 	defer admin.Close()
 	var stored []journal.DeadLetter

@@ -42,7 +42,7 @@ type serviceOptions struct {
 	url    string               // the URL to connect to; empty for the broker's own URL
 	base   string               // the prefix of topic names; empty to derive one from the test's name
 	set    func(*settings.Settings)
-	host   []host.Option
+	host   *servicetest.Service // the host to use; nil for one with the defaults
 }
 
 // newService returns a service without handlers.
@@ -51,8 +51,11 @@ func newService(t *testing.T, o serviceOptions) *service {
 	if o.broker == nil {
 		o.broker = broker.Broker(t)
 	}
+	if o.host == nil {
+		o.host = servicetest.New(t)
+	}
 	base := topicPrefix(t)
-	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, base)}
+	s := &service{Service: o.host, t: t, b: o.broker, base: cmp.Or(o.base, base)}
 	set := settings.Settings{URL: settings.URL(cmp.Or(o.url, o.broker.URL()))}
 	if o.set != nil {
 		o.set(&set)
@@ -99,7 +102,13 @@ func (s *service) subscription(short string, o settings.SubscribeOptions, more .
 // startService starts a service that subscribes to the test's topic "t".
 func startService(t *testing.T, o settings.SubscribeOptions, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *service {
 	t.Helper()
-	s := newService(t, serviceOptions{})
+	return startOn(t, servicetest.New(t), o, handle, rules...)
+}
+
+// startOn is like startService, for a given host.
+func startOn(t *testing.T, h *servicetest.Service, o settings.SubscribeOptions, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *service {
+	t.Helper()
+	s := newService(t, serviceOptions{host: h})
 	s.Handle(s.subscription("t", o), handle, rules...)
 	s.Start()
 	return s
@@ -140,7 +149,17 @@ func counts(o settings.SubscribeOptions) bool {
 	return slices.Contains(counting, cmp.Or(o.Type, settings.TypeShared))
 }
 
-// nthAttempt returns the attempt number of the n-th delivery: n, or 0 if the broker does not count.
+// nackingHost returns a host that retries a subscription with nacks. By default, it does so only if the broker
+// counts deliveries and there is no ack timeout. A lossy subscription always nacks.
+func nackingHost(t *testing.T, o settings.SubscribeOptions) *servicetest.Service {
+	t.Helper()
+	if counts(o) && o.AckTimeout == 0 {
+		return servicetest.New(t)
+	}
+	return servicetest.NewLossy(t)
+}
+
+// nthAttempt returns the attempt number of the n-th delivery to a nackingHost: n, or 0 if the broker does not count.
 func nthAttempt(o settings.SubscribeOptions, n int) int {
 	if counts(o) {
 		return n

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -41,7 +42,8 @@ func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
 func TestRetryIsRedeliveredAndCounted(t *testing.T) {
 	t.Parallel()
 	forEachType(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
-		s := startService(t, o, failTimes(4, host.Retry(nil)), host.Floor(0))
+		s := startService(t, o, failTimes(4, host.Retry(nil)), servicetest.QuickBackoff())
+		s.ExpectRoute(core.RetryNack)
 		s.put("t", texts("x")...)
 		s.expectRuns(1, "x", 2, "x", 3, "x", 4, "x", 5, "x")
 		s.stop(0)
@@ -52,7 +54,7 @@ func TestRetryIsRedeliveredAndCounted(t *testing.T) {
 func TestRetryKeepsItsPlaceOnOrderedSubscriptions(t *testing.T) {
 	t.Parallel()
 	forEachType(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
-		s := newService(t, serviceOptions{})
+		s := newService(t, serviceOptions{host: nackingHost(t, o)})
 		s.Handle(s.subscription("t", o, host.Window(1, 1<<20)), failTimes(1, host.Retry(nil)))
 		s.Start()
 		s.put("t", texts("a", "b")...)
@@ -67,13 +69,14 @@ func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
 	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		const delay = 400 * time.Millisecond
 		var runs []time.Time
-		s := startService(t, o, func(*host.Message[[]byte]) error {
+		s := startOn(t, nackingHost(t, o), o, func(*host.Message[[]byte]) error {
 			runs = append(runs, time.Now())
 			if len(runs) == 1 {
 				return host.RetryAfter(delay, nil)
 			}
 			return nil
 		})
+		s.ExpectRoute(core.RetryNack)
 		s.put("t", texts("x")...)
 		s.expectRuns(nthAttempt(o, 1), "x", nthAttempt(o, 2), "x")
 		s.stop(0)
@@ -101,7 +104,11 @@ func TestAckTimeoutRedelivers(t *testing.T) {
 				o.AckTimeout = core.Duration(time.Second)
 				var runs atomic.Int32
 				redelivered := make(chan struct{})
-				s := startService(t, o, func(*host.Message[[]byte]) error {
+				h := servicetest.New(t)
+				if name == "longer delay" { // a journal would keep the message for the whole delay
+					h = nackingHost(t, o)
+				}
+				s := startOn(t, h, o, func(*host.Message[[]byte]) error {
 					switch runs.Add(1) {
 					case 1:
 						return first(redelivered)

@@ -56,7 +56,7 @@ func TestShutdownSendsTheLastAcks(t *testing.T) {
 func TestDelayedRetrySurvivesShutdownAndCrash(t *testing.T) {
 	t.Parallel()
 	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
-		s := startService(t, o, servicetest.Always(host.RetryAfter(time.Hour, nil)))
+		s := startOn(t, nackingHost(t, o), o, servicetest.Always(host.RetryAfter(time.Hour, nil)))
 		s.put("t", texts("x")...)
 		s.expectRuns(nthAttempt(o, 1), "x")
 		s.Eventually("the plugin holds the retry", func() bool { return s.counters().Retried == 1 })
@@ -64,7 +64,7 @@ func TestDelayedRetrySurvivesShutdownAndCrash(t *testing.T) {
 		s.expectRuns(nthAttempt(o, 1), "x")
 		s.stop(1)
 
-		next := startService(t, o, servicetest.Always(nil))
+		next := startOn(t, s.Successor(), o, servicetest.Always(nil))
 		next.expectRuns(nthAttempt(o, 1), "x")
 		next.stop(0)
 	})
@@ -85,7 +85,7 @@ func TestPluginCrashIsNotAnAttempt(t *testing.T) {
 			<-release
 		}
 		return nil
-	}, host.Workers(2))
+	}, host.Workers(2), servicetest.QuickBackoff())
 	defer close(release)
 	s := hosts[0]
 	s.put("t", texts("x")...)

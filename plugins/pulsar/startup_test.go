@@ -16,17 +16,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// withoutBroker returns a service with a real plugin process, and a port where nothing listens.
-func withoutBroker(t *testing.T) (s *servicetest.Service, in *host.Endpoint, address string) {
+// withoutBroker gives s a real plugin process, and a port where nothing listens.
+func withoutBroker(t *testing.T, s *servicetest.Service) (in *host.Endpoint, address string) {
 	t.Helper()
 	port, release, err := freeport.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = release() })
-	s, address = servicetest.New(t), fmt.Sprint("127.0.0.1:", port)
+	address = fmt.Sprint("127.0.0.1:", port)
 	set := settings.Settings{URL: settings.URL("pulsar://" + address), DefaultSubscription: sub, ConnectTimeout: core.Duration(100 * time.Millisecond)}
-	return s, s.Endpoint("in", host.Plugin{Name: "pulsar", Path: pluginPath(t)}, set), address
+	return s.Endpoint("in", host.Plugin{Name: "pulsar", Path: pluginPath(t)}, set), address
 }
 
 func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
@@ -36,21 +36,23 @@ func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
 		return []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Name: dead})}
 	}
 	for name, tt := range map[string]struct {
+		newHost      func(*testing.T, ...host.Option) *servicetest.Service
 		topic        string
 		options      settings.SubscribeOptions
 		rules        []host.Rule
 		option, text string // the option and the text that the finding must contain
 	}{
-		"attempt limit alone":             {"orders", settings.SubscribeOptions{}, []host.Rule{host.MaxAttempts(3)}, "DeadLetterTo", "orders"},
-		"non-persistent dead letter":      {"orders", settings.SubscribeOptions{}, limit(volatile), "DeadLetterTo", volatile},
-		"pattern matches the dead letter": {"public/default/orders-.*", settings.SubscribeOptions{Pattern: true}, limit("orders-dead"), "DeadLetterTo", "orders-dead"},
+		"attempt limit alone":             {servicetest.NewLossy, "orders", settings.SubscribeOptions{}, []host.Rule{host.MaxAttempts(3)}, "DeadLetterTo", "orders"},
+		"non-persistent dead letter":      {servicetest.New, "orders", settings.SubscribeOptions{}, limit(volatile), "DeadLetterTo", volatile},
+		"pattern matches the dead letter": {servicetest.New, "public/default/orders-.*", settings.SubscribeOptions{Pattern: true}, limit("orders-dead"), "DeadLetterTo", "orders-dead"},
 		"backoff reaches the ack timeout": {
-			"orders", settings.SubscribeOptions{AckTimeout: core.Duration(time.Minute)},
+			servicetest.NewLossy, "orders", settings.SubscribeOptions{AckTimeout: core.Duration(time.Minute)},
 			[]host.Rule{host.Backoff(host.Exponential(time.Second, time.Minute))}, "ack_timeout", "Backoff",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, in, _ := withoutBroker(t)
+			s := tt.newHost(t)
+			in, _ := withoutBroker(t, s)
 			s.Handle(in.Subscription(tt.topic, host.Options(tt.options)), servicetest.Always(nil), tt.rules...)
 			s.ExpectRefused(tt.topic, tt.option, tt.text)
 		})
@@ -59,7 +61,8 @@ func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
 
 func TestStartupFailsAtTheConnectTimeout(t *testing.T) {
 	t.Parallel()
-	s, in, address := withoutBroker(t)
+	s := servicetest.New(t)
+	in, address := withoutBroker(t, s)
 	s.Handle(in.Subscription("orders"), servicetest.Always(nil))
 	s.Launch()
 	if e, ok := errors.AsType[*host.StartError](s.Wait()); !ok || !strings.Contains(e.Error(), address) {

@@ -35,7 +35,7 @@ func TestHostWithNoPlaceForDeadLettersNeedsADeclaredDeadLetterExchange(t *testin
 				}
 				queue := f.queue("q", queueType, args...)
 				f.inject("", queue, amqp.Publishing{Body: []byte(undecodable)})
-				s := servicetest.NewLossless(t)
+				s := servicetest.NewWithoutJournal(t)
 				in := s.Endpoint("in", host.Plugin{InProcess: rabbitmq.New()}, f.set)
 				options := settings.SubscribeOptions{QueueType: queueType, DeadLetterExchange: tt.declared}
 				host.Handle(in.Subscription(queue, host.Options(options)), func(_ context.Context, m *host.Message[int]) error {

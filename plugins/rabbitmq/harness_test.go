@@ -138,7 +138,11 @@ func (f *fixture) awaitReady(queue string, n int) {
 
 // service returns a host with an endpoint that has the fixture's settings.
 func (f *fixture) service(options ...host.Option) (*servicetest.Service, *host.Endpoint) {
-	s := servicetest.New(f.t, options...)
+	return f.attach(servicetest.New(f.t, options...))
+}
+
+// attach is like the method service, for a given host.
+func (f *fixture) attach(s *servicetest.Service) (*servicetest.Service, *host.Endpoint) {
 	return s, s.Endpoint("in", host.Plugin{InProcess: rabbitmq.New()}, f.set)
 }
 

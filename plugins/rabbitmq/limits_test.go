@@ -118,11 +118,12 @@ func testPause(f *fixture) {
 }
 
 // No message is lost if the circuit breaker stays open long enough to exceed the queue's delivery limit.
+// The subscription is lossy and has no journal, so that its retries wait unacked and have no limit.
 func testProbingBreaker(f *fixture) {
 	const n, defaultDeliveries = 5, 21
 	queue := f.queue("q", "quorum")
 	f.inject("", queue, numbered(n)...)
-	s, in := f.service()
+	s, in := f.attach(servicetest.NewLossy(f.t))
 	var healed atomic.Bool
 	var handled sync.Map
 	s.Handle(in.Subscription(queue), func(m *host.Message[[]byte]) error {
@@ -148,11 +149,12 @@ func testProbingBreaker(f *fixture) {
 }
 
 // No message is lost if the dead-letter queue is missing long enough to exceed the source queue's delivery limit.
+// With a journal, the messages would wait there instead.
 func testMissingDeadLetterQueue(f *fixture) {
 	const n, defaultDeliveries = 10, 21
 	queue, dead := f.queue("q", "quorum"), f.prefix+"dead"
 	f.inject("", queue, numbered(n)...)
-	s, in := f.service(host.WithPublishLimit(time.Second))
+	s, in := f.attach(servicetest.NewWithoutJournal(f.t, host.WithPublishLimit(time.Second)))
 	options := settings.SubscribeOptions{ConsumerTimeout: core.Duration(consumerTimeout)}
 	s.Handle(in.Subscription(queue, host.Options(options)), servicetest.Always(errFailed), host.MaxAttempts(1), host.DeadLetterTo(in.To(dead)))
 	s.Start()

@@ -21,12 +21,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
+// Retries use up deliveries only without a journal, where they are nacks.
 func TestACreatedQueueAllowsMoreDeliveriesThanTheBrokersDefault(t *testing.T) {
 	f := newFixture(t)
 	f.set.AutoCreate = true
 	queue := f.prefix + "q"
-	s, in := f.service()
+	s, in := f.attach(servicetest.NewWithoutJournal(t))
 	s.Handle(in.Subscription(queue), servicetest.Always(errFailed), host.MaxAttempts(25), host.DeadLetterTo(in.To(queue+"-dead")))
+	s.ExpectRoute(core.RetryNack)
 	s.Start()
 	// The transport must ignore a delivery count that the publisher copied from another message.
 	f.inject("", queue, amqp.Publishing{Body: []byte("m"), Headers: amqp.Table{"x-delivery-count": int64(7)}})
@@ -43,11 +45,11 @@ func TestTheDeliveryLimitOfAnExistingQueueIsNotSilent(t *testing.T) {
 	f := newFixture(t)
 	queue := f.queue("q", "quorum", "x-delivery-limit", 2)
 	options := host.Options(settings.SubscribeOptions{DeliveryLimit: new(2)})
-	s, in := f.service()
+	s, in := f.attach(servicetest.NewWithoutJournal(t))
 	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed), host.MaxAttempts(4), host.DeadLetterTo(in.To("dead")))
 	s.ExpectRefused(queue, "MaxAttempts", "after 3 deliveries")
 
-	s, in = f.service()
+	s, in = f.attach(servicetest.NewWithoutJournal(t))
 	s.Handle(in.Subscription(queue, options), servicetest.Always(errFailed), host.MaxAttempts(3), host.DeadLetterTo(in.To(f.queue("dead", "classic"))))
 	s.Start()
 	f.inject("", queue, numbered(1)...)
@@ -59,7 +61,7 @@ func TestTheDeliveryLimitOfAnExistingQueueIsNotSilent(t *testing.T) {
 func TestAutoCreateDoesNotHideTheDeliveryLimitOfAnExistingQueue(t *testing.T) {
 	f := newFixture(t)
 	f.set.AutoCreate = true
-	s, in := f.service()
+	s, in := f.attach(servicetest.NewWithoutJournal(t))
 	s.Handle(in.Subscription(f.queue("q", "quorum", "x-max-length", 9)), servicetest.Always(errFailed), host.MaxAttempts(25), host.DeadLetterTo(in.To("dead")))
 	s.Launch()
 	waittest.Until(t, "startup ends", func() bool { return s.Ready() || s.Health().Reason != "" })
@@ -69,11 +71,24 @@ func TestAutoCreateDoesNotHideTheDeliveryLimitOfAnExistingQueue(t *testing.T) {
 	}
 }
 
+func TestLocalRetriesUseNoDeliveries(t *testing.T) {
+	f := newFixture(t)
+	queue := f.queue("q", "quorum", "x-delivery-limit", 2)
+	s, in := f.service()
+	s.Handle(in.Subscription(queue, host.Options(settings.SubscribeOptions{DeliveryLimit: new(2)})), servicetest.Always(errFailed), servicetest.QuickBackoff())
+	s.ExpectRoute(core.RetryLocal)
+	s.Start()
+	f.inject("", queue, numbered(1)...)
+	s.AwaitRuns(10)
+	s.Stop()
+	servicetest.Expect(t, "dead letters", s.DeadLetters(), queue+" 0")
+}
+
 func TestAutoCreateServesAnExistingQueueWithoutAnAttemptLimit(t *testing.T) {
 	f := newFixture(t)
 	f.set.AutoCreate = true
 	queue := f.queue("q", "quorum")
-	s, in := f.service()
+	s, in := f.attach(servicetest.NewLossy(t))
 	s.Handle(in.Subscription(queue), func(m *host.Message[[]byte]) error {
 		if m.Attempt() < 25 {
 			return errFailed
@@ -91,7 +106,7 @@ func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {
 	for _, stated := range []bool{true, false} {
 		dead := f.queue(fmt.Sprint("dead", stated), "classic")
 		queue := f.queue(fmt.Sprint(stated), "quorum", "x-dead-letter-exchange", "", "x-dead-letter-routing-key", dead)
-		s, in := f.service()
+		s, in := f.attach(servicetest.NewLossy(t))
 		s.Handle(in.Subscription(queue, host.Options(settings.SubscribeOptions{DeadLetterExchange: stated})), func(m *host.Message[[]byte]) error {
 			if string(m.Value) == "0" {
 				return host.Drop(errFailed)
@@ -109,13 +124,21 @@ func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {
 	}
 }
 
-func TestCopiesAndDeadLettersKeepTheOriginal(t *testing.T) {
+func TestRetriesAndDeadLettersKeepTheOriginal(t *testing.T) {
+	t.Parallel()
+	t.Run("local retries", func(t *testing.T) { testOriginalIsKept(t, servicetest.New(t), core.RetryLocal) })
+	t.Run("copies without a journal", func(t *testing.T) { testOriginalIsKept(t, servicetest.NewWithoutJournal(t), core.RetryCopy) })
+}
+
+func testOriginalIsKept(t *testing.T, h *servicetest.Service, route core.RetryKind) {
 	f := newFixture(t)
 	events, queue, other, dead := f.exchange("events", "topic"), f.queue("q", "classic"), f.queue("other", "classic"), f.queue("dead", "classic")
 	f.check(f.ch.QueueBind(other, "#", events, false, nil))
-	s, in := f.service()
+	s, in := f.attach(h)
 	options := settings.SubscribeOptions{Group: queue, QueueType: "classic"}
-	s.Handle(in.Subscription(events+"/order.*", host.Options(options)), servicetest.Always(errFailed), host.MaxAttempts(3), host.DeadLetterTo(in.To(dead)))
+	s.Handle(in.Subscription(events+"/order.*", host.Options(options)), servicetest.Always(errFailed),
+		host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(in.To(dead)))
+	s.ExpectRoute(route)
 	s.Start()
 	at := time.Unix(1_700_000_000, 0)
 	typed := amqp.Table{

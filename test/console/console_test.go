@@ -38,7 +38,6 @@ import (
 )
 
 const serviceFile = `journal: {path: journal.db}
-defaults: {lossy: true}
 endpoints:
   in: {transport: pipe, stdio: true, settings: {loopback: true}}
 subscriptions:

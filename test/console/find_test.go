@@ -264,7 +264,7 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "service.yaml")
 	plugin := programtest.Path(t, "./plugins/postgres/longshore-transport-postgres")
 	const text = `{journal: {postgres: %q, service: shop}, endpoints: {broker: {transport: postgres, path: %q, settings: {url: %[1]q}}},
-  subscriptions: [{from: broker, name: orders, options: {group: shipping}, exec: {command: ["true"]}, lossy: true}]}`
+  subscriptions: [{from: broker, name: orders, options: {group: shipping}, exec: {command: ["true"]}}]}`
 	must(t, os.WriteFile(file, fmt.Appendf(nil, text, s.url, plugin), 0o600))
 	s.longshore(0, "retries list "+file, "alice queued waiting")
 	s.longshore(0, "doctor "+file, `without readers: ["refnuds"]`)

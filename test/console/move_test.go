@@ -35,7 +35,7 @@ func (s *shop) newReplica(rules ...host.Rule) *servicetest.Service {
 	j, err := pgjournal.Open(s.Context(), s.pool, "shop")
 	must(s.T, err)
 	s.Cleanup(func() { j.Close(context.Background()) })
-	return servicetest.NewLossless(s.T, host.WithJournal(j), host.WithDefaults(append(rules, host.Lossy(), host.MaxAttempts(5), host.StoreDeadLetters())...))
+	return servicetest.New(s.T, host.WithJournal(j), host.WithDefaults(append(rules, host.MaxAttempts(5))...))
 }
 
 // startSuccessor starts a replica of the shop whose endpoint "broker" is on another transport.
@@ -220,7 +220,7 @@ func TestUnplannedChangeIsReportedUntilItIsDismissed(t *testing.T) {
 	s := startShop(t)
 	file := filepath.Join(t.TempDir(), "service.yaml")
 	const text = `{journal: {postgres: %q, service: shop}, endpoints: {broker: {transport: postgres, path: %q, settings: {url: %[1]q}}},
-  subscriptions: [{from: broker, name: orders, options: {group: renamed}, exec: {command: ["true"]}, lossy: true}]}`
+  subscriptions: [{from: broker, name: orders, options: {group: renamed}, exec: {command: ["true"]}}]}`
 	must(t, os.WriteFile(file, fmt.Appendf(nil, text, s.url, programtest.Path(t, "./plugins/postgres/longshore-transport-postgres")), 0o600))
 	s.longshore(3, "doctor --strict "+file, `These settings change subscription "orders" from postgres (group "shipping") to postgres (group "renamed")`)
 

@@ -63,7 +63,7 @@ func startShop(t *testing.T) *shop {
 	s.journal, err = pgjournal.Open(t.Context(), s.pool, "shop")
 	must(t, err)
 	t.Cleanup(func() { s.journal.Close(context.Background()) })
-	s.Service = servicetest.NewLossless(t, host.WithJournal(s.journal), host.WithDefaults(host.Lossy(), host.MaxAttempts(5), host.StoreDeadLetters(), host.Workers(4)))
+	s.Service = servicetest.New(t, host.WithJournal(s.journal), host.WithDefaults(host.MaxAttempts(5), host.Workers(4)))
 	broker := s.Endpoint("broker", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url)})
 	s.Endpoint("events", hosttest.NewBroker().Plugin(hosttest.Kafka()), nil)
 
@@ -73,7 +73,7 @@ func startShop(t *testing.T) *shop {
 	byName := host.ByKeyFunc(func(m core.Message) string { return strings.Fields(string(m.Payload))[0] })
 	for topic, rules := range map[string][]host.Rule{
 		"orders": nil, "ordered": {host.ByKey(), host.KeepOrder()}, "payments": {host.ByKey(), host.KeepOrder(), host.LocalRetries()},
-		"local": {host.LocalRetries()}, "refunds": {byName}, "receipts": {host.Inbox()},
+		"local": {host.LocalRetries()}, "refunds": {byName, host.AllowReordering()}, "receipts": {host.Inbox()},
 	} {
 		sub := broker.Subscription(topic, host.Options(settings.SubscribeOptions{Group: "shipping"}))
 		s.subscriptions[topic] = sub

@@ -18,7 +18,7 @@ import (
 func TestMessagesThatAMoveStoresAreNotRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, db, metrics := hosttest.NewBroker(), memjournal.New(), telemetry.NewMetrics()
-		h := host.New(hosttest.Logger(t), host.WithJournal(db.Open("replica", nil)), host.WithMeter(metrics), host.WithDefaults(host.Lossy()))
+		h := host.New(hosttest.Logger(t), host.WithJournal(db.Open("replica", nil)), host.WithMeter(metrics))
 		orders := h.Endpoint("shop", b.Plugin(hosttest.Kafka()), nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil }, host.ByKey(), host.KeepOrder())
 		hosttest.Start(t, h, b)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
@@ -38,12 +39,14 @@ func scrape(t *testing.T, m *telemetry.Metrics) string {
 	return w.Body.String()
 }
 
-// busyService runs a service that acks, retries, dead-letters and drops messages, and returns its metrics.
+func withJournal() host.Option { return host.WithJournal(memjournal.New().Open("replica", nil)) }
+
+// busyService runs a service that acks, retries and dead-letters messages, and returns its metrics.
 func busyService(t *testing.T) (page string) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
 		b.Source("orders", hosttest.Session())
-		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics), host.WithDefaults(host.Lossy()))
+		h := host.New(windowtest.Automatic(b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithMeter(metrics), withJournal())
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[int]) (int, error) {
 			time.Sleep(250 * time.Millisecond)
@@ -117,11 +120,11 @@ func TestMetricsCountEachResultWithBoundedLabels(t *testing.T) {
 		`longshore_in_flight{`:                                     0,
 		`longshore_settlements_total{.*"acked"`:                    4,
 		`longshore_settlements_total{.*"retried"`:                  2,
-		`longshore_settlements_total{.*"dead_lettered"`:            2,
-		`longshore_settlements_total{.*"dropped"`:                  1,
+		`longshore_settlements_total{.*"dead_lettered"`:            3,
+		`longshore_settlements_total{.*"dropped"`:                  0,
 		`messaging_client_consumed_messages_total`:                 9,
 		`messaging_client_sent_messages_total{.*"reply"`:           4,
-		`messaging_client_sent_messages_total{.*"dead_letter"`:     2,
+		`messaging_client_sent_messages_total{.*"dead_letter"`:     3,
 		`messaging_process_duration_seconds_sum`:                   2,
 		`messaging_process_duration_seconds_bucket{.*le="0.1"`:     1,
 		`messaging_process_duration_seconds_bucket{.*le="0.25"`:    9,
@@ -137,7 +140,7 @@ func TestMetricsCountEachResultWithBoundedLabels(t *testing.T) {
 func TestQueueTimeRunsFromThePublish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(withJournal(), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		orders := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders")
 		host.Handle(orders, func(context.Context, *host.Message[[]byte]) error { return nil })
 		b.Deliver("orders", hosttest.Text("bread"))
@@ -151,7 +154,7 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
 		b.Source("orders", hosttest.Queue())
-		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(withJournal(), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
 			func(context.Context, *host.Message[[]byte]) error { return errors.New("busy") },
 			host.ByKey(), host.KeepOrder(), host.MaxAttempts(2), host.Backoff(host.Constant(time.Hour).Jitter(0)))
@@ -163,7 +166,7 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 		const labels = `{endpoint="shop",subscription="orders"}`
 		expect(t, scrape(t, metrics), map[string]float64{
 			"longshore_local_retries_pending" + labels: 2, "longshore_held_keys" + labels: 2, "longshore_held_messages" + labels: 3,
-			"longshore_in_flight" + labels: 3,
+			"longshore_in_flight" + labels: 0,
 		})
 	})
 }
@@ -171,7 +174,7 @@ func TestHeldKeysAreCountedPerSubscription(t *testing.T) {
 func TestRateLimitIsReportedOnlyWhileMessagesWaitForIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
+		h := host.New(withJournal(), windowtest.Automatic(b), hosttest.Logger(t), host.WithMeter(metrics))
 		host.Handle(h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil).Subscription("orders"),
 			func(context.Context, *host.Message[[]byte]) error { return nil }, host.RateLimit(1/time.Hour.Seconds(), 1))
 		hosttest.Start(t, h, b)

@@ -18,7 +18,7 @@ import (
 func TestMessagesThatOnlyWaitAreCountedApartFromFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
-		h := host.New(hosttest.Logger(t), host.WithJournal(memjournal.New().Open("replica", nil)), host.WithMeter(metrics), host.WithDefaults(host.Lossy()))
+		h := host.New(hosttest.Logger(t), host.WithJournal(memjournal.New().Open("replica", nil)), host.WithMeter(metrics))
 		shop := h.Endpoint("shop", b.Plugin(hosttest.Kafka()), nil)
 		host.Handle(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if string(m.Value) == "bad" {

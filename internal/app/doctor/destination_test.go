@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -45,10 +46,10 @@ func (finder) FindDestination(ctx context.Context, to pluginapi.Target) error {
 }
 
 // checkWith checks a service that has one endpoint.
-func checkWith(t *testing.T, transport pluginapi.Transport, offline bool, declare func(*host.Host, *host.Endpoint)) (r Report) {
+func checkWith(t *testing.T, transport pluginapi.Transport, offline bool, declare func(*host.Host, *host.Endpoint), opts ...host.Option) (r Report) {
 	r.CheckService(t.Context(), Service{
 		NewHost: func(options ...host.Option) (*host.Host, []host.Finding) {
-			h := host.New(options...)
+			h := host.New(append(options, opts...)...)
 			declare(h, h.Endpoint("e", host.Plugin{InProcess: transport}, nil))
 			return h, nil
 		},
@@ -143,8 +144,8 @@ func TestAMissingSourceFailsStrictIfThePluginCanTell(t *testing.T) {
 		{olderTransport{transport(sourceFinder{})}, "missing", "ok endpoint e connected to test; subscriptions were not checked", false},
 	} {
 		r := checkWith(t, test.transport, false, func(_ *host.Host, e *host.Endpoint) {
-			host.Handle(e.Subscription(test.name), func(context.Context, *host.Message[[]byte]) error { return nil }, host.Lossy())
-		})
+			host.Handle(e.Subscription(test.name), func(context.Context, *host.Message[[]byte]) error { return nil })
+		}, servicetest.WithJournal(t))
 		last := r.Checks[len(r.Checks)-1]
 		fails := strings.Contains(fmt.Sprint(r.Err(true)), "topic or queue does not exist")
 		if !strings.HasPrefix(last.Status+" "+last.Name+" "+last.Detail, test.want) || fails != test.fails || r.Err(false) != nil {
