@@ -12,7 +12,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -56,7 +55,8 @@ func TestFetchesOverlapUnlessThatCouldReorderMessages(t *testing.T) {
 				d.Dial = func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) {
 					return &distantQueue{limit: tt.limit}, nil
 				}
-				h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)), servicetest.WithJournal(t))
+				// A journal would add SQLite to the go.sum of every transport that uses this package.
+				h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDefaults(host.Lossy()))
 				var handled atomic.Int64
 				in := h.Endpoint("e", host.Plugin{InProcess: d.Transport()}, nil).Subscription("in")
 				host.Handle(in, func(context.Context, *host.Message[[]byte]) error {

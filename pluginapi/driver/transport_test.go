@@ -16,7 +16,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -71,7 +70,8 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 func serve(t *testing.T, d driver.Driver[struct{}], s driver.Session, register func(*host.Host, *host.Endpoint)) *host.Host {
 	d.Name, d.Version = "test", "1"
 	d.Dial = func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return s, nil }
-	h := host.New(hosttest.Logger(t), servicetest.WithJournal(t))
+	// A journal would add SQLite to the go.sum of every transport that uses this package.
+	h := host.New(hosttest.Logger(t), host.WithDefaults(host.Lossy()))
 	register(h, h.Endpoint("e", host.Plugin{Name: "test", InProcess: d.Transport()}, nil))
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(t.Context()) }()
@@ -86,14 +86,13 @@ func serve(t *testing.T, d driver.Driver[struct{}], s driver.Session, register f
 	return h
 }
 
-func TestHostShowsAGroupsUncommittedMessages(t *testing.T) {
+func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &broker{t: t, fetches: make(chan fetch, 1)}
-		began := time.Now()
 		h := serve(t, driver.Driver[struct{}]{Capabilities: group}, b, func(_ *host.Host, e *host.Endpoint) {
 			host.Handle(e.Subscription("in"), func(_ context.Context, m *host.Message[[]byte]) error {
-				if string(m.Value) == "a1" && time.Since(began) < time.Minute {
-					return host.Snooze(time.Minute, errors.New("busy"))
+				if string(m.Value) == "a1" && m.Attempt() == 1 {
+					return host.RetryAfter(time.Minute, errors.New("busy"))
 				}
 				return nil
 			}, host.Workers(3))
@@ -106,12 +105,12 @@ func TestHostShowsAGroupsUncommittedMessages(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		b.wantCalls("read")
 		if uncommitted() != 3 {
-			t.Errorf("got %d uncommitted messages during the snooze, want 3", uncommitted())
+			t.Errorf("got %d uncommitted messages during the retry delay, want 3", uncommitted())
 		}
 		time.Sleep(time.Minute)
 		b.wantCalls("ack a3")
 		if uncommitted() != 0 {
-			t.Errorf("got %d uncommitted messages after the snooze, want 0", uncommitted())
+			t.Errorf("got %d uncommitted messages after the retry, want 0", uncommitted())
 		}
 	})
 }
@@ -244,8 +243,6 @@ func TestSessionLearnsOfADeadLetterDestinationDespiteLocalRetries(t *testing.T) 
 				rules := []host.Rule{host.LocalRetries(), host.MaxAttempts(3)}
 				if want {
 					rules = append(rules, host.DeadLetterTo(e.To("dead")))
-				} else {
-					rules = append(rules, host.Lossy()) // otherwise the journal keeps the dead letters
 				}
 				host.Handle(e.Subscription("in"), func(context.Context, *host.Message[[]byte]) error { return nil }, rules...)
 			})
