@@ -52,7 +52,7 @@ func (e groupEndpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 func newGroupFixture(g groupTransport, opts ...host.Option) *fixture {
 	f, provider := newRecorder()
 	g.Transport = f.Plugin().InProcess
-	f.host = host.New(append(opts, host.WithDefaults(host.Lossy()), host.WithLogger(f.log.Logger()), host.WithTracer(telemetry.NewTracer(provider)))...)
+	f.host = host.New(append(opts, withJournal(), host.WithLogger(f.log.Logger()), host.WithTracer(telemetry.NewTracer(provider)))...)
 	f.shop = f.host.Endpoint("shop", host.Plugin{InProcess: g}, nil)
 	return f
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
@@ -42,9 +43,11 @@ func newRecorder() (*fixture, *trace.TracerProvider) {
 	return f, trace.NewTracerProvider(trace.WithSpanProcessor(f.spans), trace.WithSampler(trace.AlwaysSample()))
 }
 
+func withJournal() host.Option { return host.WithJournal(memjournal.New().Open("replica", nil)) }
+
 func newFixture(opts ...telemetry.TracerOption) *fixture {
 	f, provider := newRecorder()
-	f.host = host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
+	f.host = host.New(withJournal(), windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
 	f.shop = f.host.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	return f
 }
@@ -95,13 +98,17 @@ func inBubble(t *testing.T, name string, f func(*testing.T)) {
 func ack(context.Context, *host.Message[[]byte]) error { return nil }
 
 func TestAttemptsAreLinkedAndShareOneID(t *testing.T) {
+	copies := []host.Rule{host.RetryTo(core.Destination{Name: "orders"})}
 	for name, tt := range map[string]struct {
 		source core.Capabilities
 		delay  time.Duration
+		rules  []host.Rule
+		route  core.RetryKind
 	}{
-		"copies":         {hosttest.Session(), 0},
-		"delayed copies": {hosttest.Session(), time.Second},
-		"redeliveries":   {hosttest.CountingQueue(), 0},
+		"local retries":  {hosttest.Session(), time.Second, nil, core.RetryLocal},
+		"copies":         {hosttest.Session(), 0, copies, core.RetryCopy},
+		"delayed copies": {hosttest.Session(), time.Second, copies, core.RetryCopy},
+		"redeliveries":   {hosttest.NATS(), time.Second, nil, core.RetryNack},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			f := newFixture()
@@ -111,7 +118,12 @@ func TestAttemptsAreLinkedAndShareOneID(t *testing.T) {
 			host.Handle(f.shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 				equal(t, "ID in the handler", m.ID(), id)
 				return host.RetryAfter(tt.delay, errors.New("bad byte \xff"))
-			}, host.MaxAttempts(3), host.DeadLetterTo(f.shop.To("dead")))
+			}, append(tt.rules, host.MaxAttempts(3), host.DeadLetterTo(f.shop.To("dead")))...)
+			tables, err := f.host.Explain(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			equal(t, "route", tables[0].Profiles[0].Route, tt.route)
 
 			want := []string{producer}
 			for i, s := range f.deliver(t, m, 3) {
@@ -185,7 +197,7 @@ func TestRepliesKeepTraceContextWithoutATracer(t *testing.T) {
 		b, headerless := hosttest.NewBroker(), hosttest.Stored()
 		headerless.Headers = core.HeadersNone
 		b.Destination("bare", headerless)
-		h := host.New(host.WithDefaults(host.Lossy()), windowtest.Automatic(b), hosttest.Logger(t))
+		h := host.New(withJournal(), windowtest.Automatic(b), hosttest.Logger(t))
 		shop := h.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 		host.HandleReply(shop.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
 			return m.Value, nil

@@ -604,12 +604,12 @@ func (p planner) passSpan() {
 	d := &p.Delivery
 	span := d.Span()
 	switch {
-	case span == "", p.retriesLocally():
-	case p.run.copy != nil:
+	case span == "":
+	case p.run.copy != nil && !p.decision.route().Local: // also a dead letter, whose plan may fall back to a local retry
 		m := &p.run.copy.Out.Message
 		m.Headers = m.Headers.Without(core.FailedSpanHeader)
 		AddIfFits(m, p.decision.route().Caps, core.Header{Name: core.FailedSpanHeader, Value: []byte(span)})
-	case len(d.Identity) > 0:
+	case len(d.Identity) > 0 && !p.retriesLocally():
 		p.e.history.spans.update(d.Identity, func(string) string { return span })
 	}
 }
