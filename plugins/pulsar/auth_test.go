@@ -208,6 +208,9 @@ func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
 	servicetest.Expect(t, "runs", s.AwaitStarted(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
 	s.Eventually("the dead letter is parked", func() bool { return s.counters().Parked == 1 })
 	b.GrantTopic(s.topic("q"), "shop", "produce", "consume")
-	s.Eventually("the dead letter is published", func() bool { return b.Stats(s.topic("q")).MsgInCounter > 0 })
+	s.Eventually("the dead letter is published", func() bool {
+		stats, err := b.TryStats(s.topic("q")) // the topic does not exist before that
+		return err == nil && stats.MsgInCounter > 0
+	})
 	s.stop(0)
 }

@@ -126,7 +126,9 @@ func TestADeadLetterExchangeGetsWhatIsRejected(t *testing.T) {
 
 func TestRetriesAndDeadLettersKeepTheOriginal(t *testing.T) {
 	t.Parallel()
-	t.Run("local retries", func(t *testing.T) { testOriginalIsKept(t, servicetest.New(t), core.RetryLocal) })
+	t.Run("local retries", func(t *testing.T) {
+		testOriginalIsKept(t, servicetest.New(t, host.WithDefaults(servicetest.QuickBackoff())), core.RetryLocal)
+	})
 	t.Run("copies without a journal", func(t *testing.T) { testOriginalIsKept(t, servicetest.NewWithoutJournal(t), core.RetryCopy) })
 }
 
@@ -136,8 +138,7 @@ func testOriginalIsKept(t *testing.T, h *servicetest.Service, route core.RetryKi
 	f.check(f.ch.QueueBind(other, "#", events, false, nil))
 	s, in := f.attach(h)
 	options := settings.SubscribeOptions{Group: queue, QueueType: "classic"}
-	s.Handle(in.Subscription(events+"/order.*", host.Options(options)), servicetest.Always(errFailed),
-		host.MaxAttempts(3), servicetest.QuickBackoff(), host.DeadLetterTo(in.To(dead)))
+	s.Handle(in.Subscription(events+"/order.*", host.Options(options)), servicetest.Always(errFailed), host.MaxAttempts(3), host.DeadLetterTo(in.To(dead)))
 	s.ExpectRoute(route)
 	s.Start()
 	at := time.Unix(1_700_000_000, 0)

@@ -34,10 +34,7 @@ func TestOrderOverPulsar(t *testing.T) {
 			b, topic := pulsarShared.Broker(t), rand.Text()
 			received := func(s *servicetest.Service) uint64 { return s.Health().Endpoints[0].Subscriptions[0].Counters.Received }
 			declare := func() *servicetest.Service {
-				s, seen := servicetest.New(t), map[string]int{}
-				if tt.explained == rewinds { // these types nack only if the subscription is lossy
-					s = servicetest.NewLossy(t)
-				}
+				s, seen := servicetest.NewLossy(t), map[string]int{} // other subscriptions never nack without a delay
 				in := s.Endpoint("in", host.Plugin{Name: "pulsar", Path: pulsarPlugin(t)}, settings.Settings{URL: settings.URL(b.URL()), DefaultSubscription: pulsarSub})
 				s.Handle(in.Subscription(topic, host.Window(100, 0), host.Options(fromEarliest(kind))), func(m *host.Message[[]byte]) error {
 					name := string(m.Value)
@@ -50,7 +47,7 @@ func TestOrderOverPulsar(t *testing.T) {
 						waittest.Within(waittest.Timeout, func() bool { return received(s) > 6 })
 					}
 					return nil
-				}, servicetest.QuickBackoff())
+				})
 				return s
 			}
 			tables, err := declare().Explain(t.Context())

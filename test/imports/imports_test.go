@@ -126,7 +126,7 @@ func TestOnlyItsUsersLinkTheSchemaRegistry(t *testing.T) {
 	}
 	private := regexp.MustCompile(`^` + registry + `|twmb/avro|franz-go/pkg/sr|bufbuild/protocompile`)
 	for pkg, imported := range all {
-		if pkg == pulsarPlugin { // the plugin validates Avro payloads with twmb/avro, to avoid its client's decoder
+		if pkg == module+"plugins/pulsar" { // the plugin validates Avro payloads with twmb/avro
 			imported = slices.DeleteFunc(slices.Clone(imported), func(dep string) bool { return dep == "github.com/twmb/avro" })
 		}
 		if i := slices.IndexFunc(imported, private.MatchString); i >= 0 && !private.MatchString(pkg) {

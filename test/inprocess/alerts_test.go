@@ -144,9 +144,8 @@ func (s *monitored) serve(t *testing.T, url string, metrics *telemetry.Metrics) 
 	h = host.New(servicetest.WithJournal(t), host.WithMeter(metrics), host.WithLogger(slog.New(slog.DiscardHandler)))
 	bus := h.Endpoint("bus", host.Plugin{InProcess: lossyTransport{nats.New(), s.lost}}, values{"url": url})
 	host.Handle(bus.Subscription(s.job, host.Options(values{"group": "g"})),
-		func(context.Context, *host.Message[[]byte]) error { return s.result },
-		s.rules...)
-	stop, err = hosttest.Serve(h)
+		func(context.Context, *host.Message[[]byte]) error { return s.result }, s.rules...)
+	stop, err := hosttest.Serve(h)
 	succeed(t, err)
 	t.Cleanup(func() { _ = stop() })
 	return h, stop
