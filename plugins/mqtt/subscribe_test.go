@@ -203,6 +203,7 @@ func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
 		s.AwaitRuns(want)
 		if left > 0 {
 			s.Eventually("the held messages are logged", func() bool { return s.Log.CountCode("L-HELD") > 0 })
+			s.Eventually("they are counted as lost", func() bool { return s.Health().Endpoints[0].Lost == uint64(left) })
 		}
 		s.Stop()
 	}

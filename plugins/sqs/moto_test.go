@@ -170,6 +170,7 @@ func TestFailingMessageIsRetriedLocallyAndStored(t *testing.T) {
 		f.start()
 		send("a", host.WithKey("k"))
 		servicetest.Expect(t, "attempts", f.AwaitRuns(2), name+" 1 a", name+" 2 a")
+		f.Stop()
 		servicetest.Expect(t, "dead letters", f.DeadLetters(), name+" a")
 	})
 }
