@@ -80,7 +80,8 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 			result.Awaits = om.awaited(failed.To)
 		}
 	} else if down, ok := errors.AsType[*hostlink.HandlerDownError](err); ok {
-		result.Snooze, result.Outage, result.HandlerDown = true, true, !om.served.hasManyHandlers
+		result.Snooze, result.Outage = true, true
+		result.HandlerDown, result.TypeDown = !om.served.hasManyHandlers, om.served.hasManyHandlers
 		om.served.handlerDown.note(down)
 	}
 	result = om.applyBackoff(d, result)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
 )
 
 func (r *run) drainLimitAttr() any {
@@ -39,7 +40,8 @@ func (r *run) stop(cause error) error {
 		}
 		s.consumer.StopIntake()
 	}
-	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx)) })
+	peers := engine.NewPeers(len(r.subs))
+	r.eachSubscription(func(s *servedSubscription) { unfinished.addConsumer(s.consumer.Drain(ctx, peers)) })
 	for _, w := range r.durable.Drain(ctx) {
 		unfinished.addCopies(w)
 	}

@@ -118,6 +118,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		NoFloor: rules.noFloor, Floor: rules.floor, MaxElapsed: rules.maxElapsed, MaxElapsedAt: string(s.locationOf("MaxElapsed")),
 		SnoozeLimit: rules.maxSnoozes, SnoozeTotal: rules.maxSnoozeTime,
 		LetterReservesKey: rules.holdOnDeadLetter, Inbox: rules.inbox != nil, DropsOverflow: s.declared.DropsOverflow,
+		Spools:         s.sendersCannotWait(),
 		OriginFormat:   s.endpoint.spec.GetOriginFormat(),
 		PublishWindows: r.durable.Window, Copies: r.durable.Copies(), PublishTimeout: r.opts.publishLimit,
 		PublishFailed: s.config.handler.runner.publishFailed,
@@ -185,4 +186,10 @@ func (s *servedSubscription) dropsOverflow() bool {
 	a := s.endpoint
 	acks := slices.ContainsFunc(s.profiles, hasAcks)
 	return a.spec.GetPublishing().GetDrops() || !acks && !a.spec.GetSeeks() && a.config.plugin.Stdio == nil
+}
+
+// sendersCannotWait reports whether nothing slows the source's senders before it drops messages. The senders
+// to a shared queue wait for a reader, unless its broker says that it drops.
+func (s *servedSubscription) sendersCannotWait() bool {
+	return s.endpoint.spec.GetPublishing().GetDrops() || s.dropsOverflow() && !s.sharedQueue
 }

@@ -67,6 +67,7 @@ type Failure struct {
 	Refused   time.Duration // with BlameDestination: how long the destination has been refusing messages
 	OverQuota bool          // with BlameDestination: a full quota has refused a publish to a topic that the message chose
 	Handled   bool          // the handler has succeeded, so only its publishes are left
+	OneType   bool          // the handler of this message's type cannot start, and other types have their own
 	Leaving   bool          // the host must give up the delivery now, as at shutdown
 	Renewing  bool          // the blocked publish is the republish that WaitInQueue asked for
 	Probe     bool          // the delivery tests an open circuit breaker, and stays unacked if it fails

@@ -72,6 +72,7 @@ func waitOutOutage(r *Rules, s *Source, c *Failure) Fate {
 		return f
 	case s.Origin == FromJournal: // return it to the journal at once: a claimed entry blocks others and cannot be cancelled
 	case c.OverQuota: // take the f.Refuge action at once, because the next message may have another destination
+	case c.OneType && f.Refuge == WaitInJournal: // unacked messages would fill the window that the other types need
 	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // take the f.Refuge action at once, because there is no publish in flight to wait for
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)

@@ -140,6 +140,9 @@ func TestOnlyItsOwnTypeWaitsForAHandlerThatCannotStart(t *testing.T) {
 					r.Broker.Deliver("orders", hosttest.Text("m").With("type", "mail"), hosttest.Text("o").With("type", "order"))
 					r.After(100 * time.Millisecond)
 					r.Expect(fmt.Sprint(i+1), orders.Load())
+					if r.Store != nil { // the waiting messages must not fill the window
+						r.Expect(fmt.Sprint(2*(i+1)), r.Acked())
+					}
 					r.After(10 * time.Second)
 				}
 				up.Store(true)

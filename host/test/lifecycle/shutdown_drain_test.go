@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -24,6 +25,7 @@ type socket struct {
 	t       *testing.T
 	queues  *rig.Queues
 	journal host.Journal // nil for none
+	drops   bool         // the senders do not wait, as on a fan-out socket
 	orders  *host.Subscription
 	sent    []string
 
@@ -36,7 +38,7 @@ func newSocket(t *testing.T) *socket { return &socket{t: t, journal: rig.OpenSQL
 // start runs a host with the default options. A message counts as handled once work has returned nil for it.
 func (s *socket) start(work func(context.Context, string) error, rules ...host.Rule) {
 	s.queues = rig.NewQueues()
-	s.queues.Source, s.queues.Drains = hosttest.Stream(), true
+	s.queues.Source, s.queues.Drains, s.queues.SharedQueue = hosttest.Stream(), true, !s.drops
 	if s.journal != nil {
 		s.Service = rig.NewService(s.t, host.WithJournal(s.journal))
 	} else {
@@ -162,6 +164,56 @@ func TestShutdownStoresACancelledMessageAheadOfItsKeysLaterOnes(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestCancelledMessageRunsFirstAfterARestart(t *testing.T) {
+	for _, drops := range []bool{false, true} {
+		t.Run(fmt.Sprint("source drops: ", drops), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSocket(t)
+				s.drops = drops
+				s.start(taking(time.Hour))
+				s.send(600, "a")
+				time.Sleep(time.Second)
+				if _, err := s.stop(); err == nil {
+					t.Error("got no report of the cancelled handler")
+				}
+				s.expectAllAfterRestart()
+			})
+		})
+	}
+}
+
+func TestShutdownKeepsReadingASourceThatDropsWhileOtherHandlersFinish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSocket(t)
+		s.queues = rig.NewQueues()
+		s.queues.Source, s.queues.Drains = hosttest.Stream(), true
+		s.Service = rig.NewService(t, host.WithJournal(s.journal))
+		in, jobs := rig.Attach(s.Host, "in", s.queues), 0
+		host.Handle(in.Subscription("orders"), rig.Acks)
+		host.Handle(in.Subscription("jobs"), func(context.Context, *rig.RawMessage) error {
+			time.Sleep(time.Second)
+			jobs++
+			return nil
+		})
+		s.Serve(t)
+		s.queues.Put("jobs", slices.Repeat([]string{"job"}, 8)...)
+		synctest.Wait()
+		s.Stop()
+		for range 350 {
+			time.Sleep(20 * time.Millisecond)
+			s.send(1, "a")
+		}
+		if err := <-s.Done; err != nil || jobs != 8 {
+			t.Errorf("shutdown ran %d of 8 jobs, and returned %v", jobs, err)
+		}
+		if lines := s.Log.Lines("shutdown has stored"); len(lines) != 1 || !strings.Contains(lines[0], "count=350") {
+			t.Errorf("got the log lines %q, want one that counts 350 messages", lines)
+		}
+		s.drops = true
+		s.expectAllAfterRestart()
+	})
 }
 
 // storeBacklog leaves n messages in the journal, as a shutdown does.
@@ -303,7 +355,7 @@ func TestShutdownStoresThePausedBacklogWithoutRunningIt(t *testing.T) {
 	})
 }
 
-func TestShutdownAfterAFatalFailureStoresTheBacklogWithoutRunningIt(t *testing.T) {
+func TestFatalFailureStoresItsMessageAndTheBacklogWithoutRunningThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, errBroken := newSocket(t), errors.New("broken")
 		s.start(func(_ context.Context, m string) error {
@@ -314,10 +366,9 @@ func TestShutdownAfterAFatalFailureStoresTheBacklogWithoutRunningIt(t *testing.T
 			return nil
 		}, host.OnError(host.Is(errBroken), host.FailFast))
 		s.send(200, "a")
-		if err := <-s.Done; !errors.Is(err, errBroken) || len(s.handled) > 1 { // one may start before the shutdown does
+		if err := <-s.Done; !errors.Is(err, errBroken) || len(s.handled) > 0 {
 			t.Errorf("handled %d more messages, and returned %v", len(s.handled), err)
 		}
-		s.sent = s.sent[1:]
 		s.expectAllAfterRestart()
 	})
 }

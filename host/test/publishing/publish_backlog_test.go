@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
@@ -295,22 +294,10 @@ func parkLargePublish(t *testing.T, order ...host.Rule) {
 	})
 }
 
-// ungrouped is a journal that ignores Entry.Awaits, the destination that a stored publish waits for.
-type ungrouped struct{ *journal.Journal }
-
-func (j ungrouped) WriteLocal(ctx context.Context, b localretry.Batch) error {
-	for _, entries := range [][]localretry.Entry{b.Add, b.Reschedule} {
-		for i := range entries {
-			entries[i].Awaits = core.Destination{}
-		}
-	}
-	return j.Journal.WriteLocal(ctx, b)
-}
-
 func TestJournalThatIgnoresAwaitsRetriesEvery30Seconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTwoTopics(t, hosttest.Kafka())
-		r.Wrap = ungrouped{r.Store.J}
+		r.Wrap = rig.UngroupedJournal{Journal: r.Store.J}
 		r.start()
 		r.Send("a!", "b!", "c!")
 		r.After(5 * time.Minute)

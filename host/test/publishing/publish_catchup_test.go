@@ -88,23 +88,16 @@ func TestHandlersThatMetAnOutageRunBeforeNewMessages(t *testing.T) {
 	}
 }
 
-// The source could not hold the messages that arrive while so many run.
-func TestNewMessagesDoNotWaitForTheBacklogOfALongOutage(t *testing.T) {
+// The source could not hold the messages that arrive while the backlog runs.
+func TestNewMessagesDoNotWaitForABacklogIfTheWindowIsFixed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newDirectForwarder(t, false, 0)
+		f.Wrap, f.window = rig.MemoryJournal(), []host.SubscriptionOption{host.Window(100, 1<<20)}
 		f.start()
-		f.other.Down()
-		f.Send("old:x")
-		f.rerun(slices.Repeat([]string{"old:a"}, 6000))
-		f.Send("first:b")
+		f.rerun(slices.Repeat([]string{"old:a"}, 300))
+		f.Send("new:b")
 		f.After(100 * time.Millisecond)
-		f.Expect("[first:b]", f.published("b"))
-
-		f.other.Up() // this short backlog must not make new messages wait for the long one
-		f.awaitPublish("x")
-		f.Send("second:b")
-		f.After(100 * time.Millisecond)
-		f.Expect("[first:b second:b] true", f.published("b"), f.Health().Waiting > 2000)
+		f.Expect("[new:b] true", f.published("b"), f.Health().Waiting > 200)
 	})
 }
 

@@ -49,6 +49,7 @@ type forwarder struct {
 	out, other *memory.Broker
 	chosen     bool // the handler chooses the topics with WithName
 	direct     bool // the handler calls Publish instead of PublishWith
+	window     []host.SubscriptionOption
 	// work, if set, is the first part of the handler.
 	work func(m *rig.RawMessage) error
 }
@@ -63,7 +64,7 @@ func (f *forwarder) start(rules ...host.Rule) {
 	f.Service = rig.NewService(f.T, append(f.Opts, host.WithJournal(f.Wrap))...)
 	source := f.Broker.Plugin(f.Source)
 	source.InProcess = dropping{source.InProcess}
-	f.Sub = f.Endpoint("in", source, nil).Subscription("orders")
+	f.Sub = f.Endpoint("in", source, nil).Subscription("orders", f.window...)
 	out, other := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{}), rig.AttachMemory(f.Host, "other", f.other, settings.Settings{})
 	a, b, x := host.To[[]byte](f.Host, out.To("a")), host.To[[]byte](f.Host, out.To("b")), host.To[[]byte](f.Host, other.To("x"))
 	fixed := map[rune]*host.Publisher[[]byte]{'a': a, 'b': b, 'x': x}

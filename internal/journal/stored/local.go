@@ -73,6 +73,10 @@ func LocalBody(e *journaltype.Entry, hostData []byte) []byte {
 	return AppendLocal(nil, &localretry.Entry{Attempts: e.Attempt, History: e.History, Message: e.Copy.Message, State: hostData})
 }
 
+// Spool returns the Awaits of the entries that have never started, and wait only for a worker. A host that does
+// not know this group finds no endpoint of that name failing, and so runs its entries too.
+func Spool() core.Destination { return core.Destination{Endpoint: "(handler)"} }
+
 // AwaitsName returns an entry's Awaits as the tools show it: "topic@endpoint", "endpoint" or "".
 func AwaitsName(awaits core.Destination) string {
 	if awaits.Name == "" {

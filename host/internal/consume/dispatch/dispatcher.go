@@ -77,6 +77,7 @@ type Dispatcher struct {
 	handlerWait handlerWait
 	rescuer     rescuer
 	catchUp     catchUp
+	spool       spool
 	sender      sender
 
 	paused  bool
@@ -113,6 +114,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 	d.breaker.refetchAlarm.Fire = d.endRefetch
 	d.handlerWait.alarm.Fire = d.tryHandler
 	d.catchUp.alarm.Fire = d.checkCatchUp
+	d.spool.poll.Fire, d.spool.pile.Fire = d.checkSpool, d.checkPile
 	d.queue.newFirst = executor.DropsOverflow()
 	executor.Dispatcher = d
 	if c.Circuit != nil {
@@ -146,6 +148,7 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 		return
 	}
 	d.executor.Enter(p)
+	d.updateSpoolWait()
 	if p == settlement.Draining {
 		d.markRescues()
 	}
@@ -223,6 +226,8 @@ func (d *Dispatcher) discard(j job) bool {
 func (d *Dispatcher) unclaims(j job) bool {
 	switch {
 	case j.item.Origin != stream.FromStoredRetry:
+		return false
+	case j.isSpooled() && j.key != nil && !d.moving: // newer messages may already be queued under its key
 		return false
 	case d.paused || d.moving:
 		return true
@@ -316,7 +321,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 			in.executor.AwaitReceipts(item)
 			continue
 		}
-		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed, inCatchUp: in.queue.catchingUp()}
+		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed, inCatchUp: in.queue.catchingUp() || item.Spooled()}
 		switch {
 		case item.Line() != nil:
 			j.key = keyFor(&in.queue, item.Line().Key)
@@ -346,6 +351,8 @@ func (in *intake) Enqueue(items []*stream.Item) {
 		switch {
 		case j.onlySends():
 			in.queue.pushSend(j)
+		case item.Spooled():
+			in.queue.spooled.push(j)
 		case item.Origin == stream.FromStoredRetry, item.Origin != stream.FromPlugin && in.queue.newFirst:
 			in.queue.pushDue(j)
 		default:
@@ -361,6 +368,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	if !in.running() || in.Held().Has(Claims) { // deliveries can arrive after shutdown has begun
 		in.Sweep(nil)
 	}
+	in.watchPile()
 	in.Wake()
 }
 

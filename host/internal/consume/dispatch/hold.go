@@ -58,7 +58,9 @@ type hold struct {
 // and ends. For any other, call Wake when it ends.
 var holds = [...]hold{
 	// An operator has paused the subscription.
-	{(*Dispatcher).Paused, everything, byShutdown | byMove},
+	{(*Dispatcher).Paused, everything &^ Credit, byShutdown | byMove},
+	// That also stops the source, unless its messages go to the spool.
+	{func(d *Dispatcher) bool { return d.paused && !d.Spools() }, Credit, byMove},
 
 	// The circuit is open.
 	{func(d *Dispatcher) bool { return d.breaker.pausing() }, everything, byShutdown | byMove},
@@ -101,6 +103,8 @@ var holds = [...]hold{
 	{func(d *Dispatcher) bool { return d.executor.Congested() }, Starts | Rescues, 0},
 	// Another replica may have been given the deliveries.
 	{func(d *Dispatcher) bool { return d.executor.Source.Unconfirmed() }, Starts | Rescues, 0},
+
+	// New messages also wait for older ones in the journal. That stops no activity; see precedence.go.
 }
 
 // Held returns the activities that are stopped now. Do not keep the result, because some holds depend on the clock.

@@ -17,10 +17,6 @@ const (
 	maxIdleKeySize = 128
 )
 
-// newPerStored is how many new messages may go before one from the journal, if queue.newFirst is set.
-// The journal's backlog then gets about 3% of the handlers' time, and shrinks even in an overload.
-const newPerStored = 32
-
 // job is a delivery that is waiting for a handler.
 type job struct {
 	item  *stream.Item
@@ -40,7 +36,7 @@ type job struct {
 	probesUnacked bool
 	// fetchedToProbe means that the job arrived while the circuit was not closed.
 	fetchedToProbe bool
-	// inCatchUp means that the job arrived while new messages waited for a backlog; see catchup.go.
+	// inCatchUp means that the job arrived while new messages waited for a backlog, or comes from the spool; see precedence.go.
 	inCatchUp bool
 	// behindCatchUp means that the job has joined its key's backlog behind such a job.
 	behindCatchUp bool
@@ -116,14 +112,17 @@ type queue struct {
 	// newUntil extends the turn of new arrivals after a slow retry, such as one that crashes its worker's process.
 	// Counting messages alone would give such retries nearly all the time.
 	newUntil time.Time
-	// followsBacklog, if set, reports whether a new arrival must wait for the journal's backlog; see catchup.go.
+	// followsBacklog, if set, reports whether a new arrival must wait for the journal's backlog; see precedence.go.
 	followsBacklog func(job) bool
+	// followsSpool means that the journal has spooled messages that are older than those in q.arrived.
+	followsSpool bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
 	// yields, if set, reports whether a due retry lets all new arrivals go first.
 	yields func(job) bool
 
 	arrived  fifo[job]
+	spooled  fifo[job] // new arrivals that have waited in the journal
 	due      fifo[job]
 	sends    fifo[job]  // stored publishes, which need no worker
 	setAside fifo[job]  // replayed dead letters that wait for a move to end
@@ -139,24 +138,13 @@ type queue struct {
 }
 
 func (q *queue) len() int {
-	return q.arrived.len() + q.due.len() + q.sends.len() + q.setAside.len() + q.backlog
+	return q.arrived.len() + q.spooled.len() + q.due.len() + q.sends.len() + q.setAside.len() + q.backlog
 }
 
 // ready reports whether pop may find a job.
 func (q *queue) ready() bool {
-	return q.hasArrival() || q.due.len() > 0 || q.freed.len() > 0 || q.passable.len() > 0
+	return q.hasArrival() || q.hasRetry() || q.freed.len() > 0 || q.passable.len() > 0
 }
-
-// hasArrival reports whether the oldest new job may start.
-func (q *queue) hasArrival() bool {
-	if q.arrived.len() == 0 {
-		return false
-	}
-	j := q.arrived.first()
-	return j.lookup.Done() && (!q.catchingUp() || !q.followsBacklog(*j))
-}
-
-func (q *queue) catchingUp() bool { return q.followsBacklog != nil }
 
 // pushDue queues a retry.
 func (q *queue) pushDue(j job) {
@@ -211,7 +199,7 @@ func (q *queue) countDue(j job, change int) {
 }
 
 // storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung handler
-// or with a catch-up's jobs, because counting them would stop the retries of all other keys from being claimed.
+// or with jobs that new ones must follow, because counting them would stop the retries of all other keys from being claimed.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
@@ -227,30 +215,6 @@ func (q *queue) storedInBacklogs() (n int) {
 		}
 	}
 	return n
-}
-
-// dueIsNext reports whether the first due retry goes before the next arrival. A retry in memory normally
-// lets only one arrival go first, because it uses credit that a new message could use.
-func (q *queue) dueIsNext() bool {
-	if q.yields != nil && q.yields(*q.due.first()) {
-		return false
-	}
-	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
-		return q.newTurns >= newPerStored && !time.Now().Before(q.newUntil)
-	}
-	return q.newTurns > 0
-}
-
-// next takes a job from q.arrived or q.due, which must not both be empty.
-func (q *queue) next() job {
-	if q.due.len() == 0 || !q.dueIsNext() && q.hasArrival() {
-		q.newTurns = min(q.newTurns+1, newPerStored)
-		return q.arrived.pop()
-	}
-	j := q.due.pop()
-	q.newTurns = 0
-	q.countDue(j, -1)
-	return j
 }
 
 // pop returns the next job for a worker, and adds the job's key to o.
@@ -275,7 +239,7 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		k.refs--
 		return k.backlog.pop(), true
 	}
-	for q.hasArrival() || q.due.len() > 0 {
+	for q.hasArrival() || q.hasRetry() {
 		j := q.next()
 		switch k := j.key; {
 		case k == nil, j.ownsKey:
@@ -356,6 +320,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 		return true
 	}
 	q.arrived.removeFunc(remove)
+	q.spooled.removeFunc(remove)
 	q.sends.removeFunc(remove)
 	q.setAside.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {

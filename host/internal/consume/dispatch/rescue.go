@@ -3,7 +3,6 @@
 package dispatch
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -12,9 +11,9 @@ import (
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
-// A rescue stores a queued delivery in the journal, because its source might not deliver it again. It is
-// either near the source's delivery limit, or shutdown has no more time to run it. Rescues have a goroutine
-// of their own, because every worker may be in a handler that hangs.
+// A rescue stores a queued delivery in the journal, because its source might lose messages otherwise. The delivery
+// is near the source's delivery limit, or part of a pile for the spool, or shutdown has no more time to run it.
+// Rescues have a goroutine of their own, because every worker may be in a handler that hangs.
 
 // rescuer is the state of that goroutine.
 type rescuer struct {
@@ -129,12 +128,12 @@ func (d *Dispatcher) takeRescues() []*settlement.Settlement {
 	}
 	if len(items) == 0 && d.rescuer.busy {
 		d.rescuer.busy = false
+		d.updateSpoolWait()
+		d.watchPile()
 		d.Wake()
 	}
 	d.rescuer.busy = len(items) > 0
-	slices.SortFunc(items, func(a, b *stream.Item) int {
-		return cmp.Or(cmp.Compare(a.Generation(), b.Generation()), cmp.Compare(a.ID, b.ID))
-	})
+	slices.SortFunc(items, stream.ByArrival)
 	taken := make([]*settlement.Settlement, len(items))
 	for i, item := range items {
 		item.Rescued = true
@@ -153,6 +152,7 @@ func (d *Dispatcher) removeRescues() (items []*stream.Item) {
 			return false
 		}
 		if !d.discard(j) {
+			j.item.Started = j.item.Started || j.wasSeen()
 			items = append(items, j.item)
 		}
 		return true
@@ -178,12 +178,8 @@ func (d *Dispatcher) removeRescues() (items []*stream.Item) {
 }
 
 // followsRunning reports whether a job must wait for an earlier one of its key, which may yet be stored.
+// Without KeepOrder that one would go first anyway, because it has started.
 func (d *Dispatcher) followsRunning(j job) bool {
-	switch k := j.key; {
-	case k == nil, k.owner == nil:
-		return false
-	case d.c.KeepOrder:
-		return !k.ownerIsStored || k.diverting
-	}
-	return d.executor.Phase() == settlement.Draining
+	k := j.key
+	return d.c.KeepOrder && k != nil && k.owner != nil && (!k.ownerIsStored || k.diverting)
 }

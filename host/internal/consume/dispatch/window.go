@@ -30,7 +30,8 @@ const maxUntimed = 16
 
 // AutoWindow describes a credit window that follows the pace of the handlers.
 type AutoWindow struct {
-	Max int // messages
+	Max   int // messages
+	Bytes uint64
 	// MaxDistant replaces Max if fast handlers need more to cover a distant broker's round trip.
 	MaxDistant int
 	// MaxWaiting bounds the growth for deliveries that use credit but cannot run: they are
@@ -106,7 +107,7 @@ func (d *Dispatcher) resize() {
 		source.Resize(d.c.Concurrency(), d.auto.Max-d.c.Concurrency())
 		return
 	}
-	fromJournal := d.queue.stored + d.queue.replayed
+	fromJournal := d.queue.stored + d.queue.replayed + d.queue.spooled.len()
 	waiting := source.Unsettled() - d.queue.arrived.len() - d.queue.sends.len() - fromJournal - d.pace.running
 	if d.gathering != nil {
 		waiting -= len(d.gathering.members)
@@ -119,7 +120,9 @@ func (d *Dispatcher) resize() {
 		concurrency, ahead, reserved = max(d.pace.running-d.breaker.probing, 0)+1, d.breaker.spareProbes(), 0
 	}
 	extra := ahead + reserved + min(max(waiting, 0), d.auto.MaxWaiting)
-	if d.queue.newFirst && fromJournal > 0 {
+	if d.Spools() {
+		extra += d.auto.Max
+	} else if d.queue.newFirst && fromJournal > 0 {
 		extra += concurrency // a new message can overtake stored retries only if it was prefetched
 	}
 	d.pace.widened, d.pace.backlog = ahead == 0 && waiting > 0, d.queue.backlog

@@ -129,7 +129,7 @@ func (w *worker) next() (ok bool) {
 	w.running = runningCall{}
 	for !d.closed() {
 		if w.job, ok = d.take(w.s, &w.keys); ok {
-			if d.queue.newFirst && w.job.item.Origin != stream.FromPlugin {
+			if d.queue.newFirst && w.job.item.Origin != stream.FromPlugin && !w.job.isSpooled() {
 				w.retryBegan = time.Now()
 			}
 			w.renewContext()

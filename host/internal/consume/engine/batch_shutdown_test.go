@@ -92,7 +92,7 @@ func TestShutdownListsEveryMessageOfAHungBatch(t *testing.T) {
 		}, fixedWindow)
 		deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
-		left := b.consumer.Drain(withTimeout(t, time.Minute))
+		left := b.consumer.Drain(withTimeout(t, time.Minute), NewPeers(1))
 		if left.Handlers != 6 || len(left.Running) != 8 || left.Unhandled != 2 {
 			t.Errorf("left %+v", left)
 		}

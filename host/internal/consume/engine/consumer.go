@@ -130,7 +130,7 @@ func NewConsumer(o Options) *Consumer {
 		injector := c.source.NewInjector(stream.FromStoredRetry, c.dispatcher.NewSink())
 		o.Local.Target = local.Target{
 			Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.lookupAnswered,
-			ProbeDelay: c.executor.ProbeDelay,
+			ProbeDelay: c.executor.ProbeDelay, Spooled: c.spooled, RoundEnded: c.journalAnswered,
 		}
 	}
 	return c
@@ -166,7 +166,7 @@ func (c *Consumer) Attach(a stream.Attachment) {
 	c.source.Attach(a, limit, c.dispatcher.NewSink())
 	if c.o.Window.Messages == 0 {
 		usual := int(UsualWindow(c.o.Window, &c.o.Config).Messages)
-		auto := dispatch.AutoWindow{Max: usual, MaxDistant: int(limit.Messages), MaxWaiting: usual}
+		auto := dispatch.AutoWindow{Max: usual, Bytes: limit.Bytes, MaxDistant: int(limit.Messages), MaxWaiting: usual}
 		auto.Reserve = !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return !dispatch.AllowsReserve(c) })
 		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
 			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
@@ -199,16 +199,11 @@ func (c *Consumer) redeemQueued() {
 func (c *Consumer) Grant() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dispatcher.CatchUp(c.hasDueRetries)
+	c.dispatcher.CatchUp()
 	c.source.Grant()
 }
 
-func (c *Consumer) hasDueRetries() bool {
-	due := c.o.Local.Stats().NextDue
-	return !due.IsZero() && !due.After(time.Now())
-}
-
-// Pause withdraws the credit and starts no more handlers. Queued deliveries stay.
+// Pause starts no more handlers, and withdraws the credit unless the subscription spools. Queued deliveries stay.
 func (c *Consumer) Pause() { c.locked(func() { c.dispatcher.SetPaused(true) }) }
 
 // Resume ends a pause.

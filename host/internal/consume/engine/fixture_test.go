@@ -255,7 +255,7 @@ func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []copies.Coun
 	b.feeder.Stop()
 	b.waiting.Stop(ctx)
 	b.consumer.StopIntake()
-	left := b.consumer.Drain(ctx)
+	left := b.consumer.Drain(ctx, NewPeers(1))
 	lost := b.waiting.Drain(ctx)
 	return left, lost, b.box.Drain(ctx)
 }

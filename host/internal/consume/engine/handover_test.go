@@ -223,7 +223,7 @@ func TestShutdownFinishesUpToTheHighestStartedMessageForHalfTheDrainLimit(t *tes
 				g := newGroup(t, func(s *setup) { s.o.DrainLimit, s.o.KeepOrder = 10*time.Second, true })
 				g.send("p0", tt.first, "a2 1s", "b1 1s", "a3 1s")
 				g.expectAfter(2*time.Second, "b1@1s", "b1 ack")
-				if left := g.consumer.Drain(t.Context()); !left.Empty() {
+				if left := g.consumer.Drain(t.Context(), NewPeers(1)); !left.Empty() {
 					t.Errorf("shutdown abandoned %+v", left)
 				}
 				g.expectAfter(0, tt.handlers, tt.verdicts)

@@ -315,7 +315,7 @@ func TestShutdownReleasesQueuedMessagesAndListsHungHandlers(t *testing.T) {
 		if c := b.consumer.Counters(); c.Released != 9 || c.InWork != 3 {
 			t.Errorf("counters %+v, want the 9 queued messages released at once", c)
 		}
-		left := b.consumer.Drain(withTimeout(t, time.Minute))
+		left := b.consumer.Drain(withTimeout(t, time.Minute), NewPeers(1))
 		if left.Handlers != 3 || len(left.Running) != 3 {
 			t.Errorf("left %+v", left)
 		}

@@ -114,7 +114,7 @@ func TestLeaseExtensionEndsAfterAVoidCrashOrShutdown(t *testing.T) {
 		"stop": func(b *fixture) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 			defer cancel()
-			b.consumer.Drain(ctx)
+			b.consumer.Drain(ctx, NewPeers(1))
 		},
 	}
 	for name, end := range tests {

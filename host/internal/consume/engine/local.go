@@ -38,6 +38,16 @@ func (c *Consumer) queuedRetries() (n int, mayClaim bool) {
 	return c.dispatcher.Stored()
 }
 
+func (c *Consumer) spooled() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dispatcher.Spooled()
+}
+
+func (c *Consumer) journalAnswered(works bool) {
+	c.locked(func() { c.dispatcher.JournalAnswered(works) })
+}
+
 func (c *Consumer) lookupAnswered(waited time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,6 +5,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
@@ -23,6 +24,35 @@ const (
 	lateEndTimeout = 200 * time.Millisecond
 )
 
+// Peers tells the consumers of one host when the handlers of all have finished.
+type Peers struct {
+	busy atomic.Int64
+	done chan struct{}
+}
+
+// NewPeers returns the argument for the calls of Drain on n consumers.
+func NewPeers(n int) *Peers {
+	p := &Peers{done: make(chan struct{})}
+	p.busy.Store(int64(n))
+	return p
+}
+
+// finish notes that a consumer's handlers have finished, and reports whether it was the last one.
+func (p *Peers) finish() (last bool) {
+	last = p.busy.Add(-1) == 0
+	if last {
+		close(p.done)
+	}
+	return last
+}
+
+func (p *Peers) wait(ctx context.Context) {
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+	}
+}
+
 // SkipDrain turns off Options.Drains.
 func (c *Consumer) SkipDrain() { c.locked(func() { c.o.Drains = false }) }
 
@@ -35,8 +65,8 @@ func (c *Consumer) StopIntake() {
 		return
 	}
 	// A paused subscription must not run its backlog, so it can only store it.
-	paused := c.dispatcher.Held().Has(dispatch.Credit)
-	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain()
+	paused := c.dispatcher.Held().Has(dispatch.Credit) || c.dispatcher.Paused() && !c.dispatcher.Moving()
+	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain(c.dispatcher.Spools())
 	if !drains {
 		c.source.Stop()
 	}
@@ -51,13 +81,13 @@ func (c *Consumer) StopIntake() {
 // prefersStoring reports whether the backlog should go to the journal without running. It would run after a
 // fatal failure, or ahead of an earlier backlog. Either is better than losing it.
 func (c *Consumer) prefersStoring() bool {
-	return (c.executor.HasFailed() || c.dispatcher.HasBacklog()) && c.o.Local.Works()
+	return (c.executor.HasFailed() || c.dispatcher.HasOlderStored()) && c.o.Local.Works()
 }
 
 // Drain stops intake and waits for handlers, their settlements and the end of the
 // stream. It returns what was cut off if ctx ended first. Waiting retries belong to the
 // scheduler, which drains separately.
-func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
+func (c *Consumer) Drain(ctx context.Context, peers *Peers) (a settlement.Abandoned) {
 	c.StopIntake()
 	left := intakeTimeout
 	deadline, limited := ctx.Deadline()
@@ -70,6 +100,7 @@ func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	if limited || c.executor.CanStore() {
 		defer c.after(left-stream.CancelLead(left), c.stopDraining).Stop()
 	}
+	lingered := c.linger(ctx, peers)
 	_ = c.mu.Wait(ctx, func() bool { return !c.source.Draining() })
 	stopping, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
@@ -77,14 +108,37 @@ func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
 	if c.mu.Wait(ctx, func() bool { return c.executor.Idle() && c.dispatcher.Empty() }) != nil {
 		c.locked(func() { c.dispatcher.Enter(settlement.TimedOut) })
 	}
+	if !lingered {
+		peers.finish()
+	}
 	c.locked(func() { a = c.executor.Abandon() })
 	c.closeStream(ctx)
 	c.flushLogs()
-	c.locked(func() { a.Lost = c.executor.TakeLost() })
+	var kept uint64
+	c.locked(func() { a.Lost, kept = c.executor.TakeLost(), c.executor.Kept() })
+	if kept > 0 {
+		c.executor.Sender.Log.Info("shutdown has stored unfinished messages in the journal", "count", kept)
+	}
 	if a.Lost > 0 {
 		c.executor.Sender.LogAbandoned(a.Lost)
 	}
 	return a
+}
+
+// linger keeps reading a source that would lose its next messages, until all of the host's handlers have finished.
+// What arrives after this subscription's own backlog has run is only stored. It reports whether the source lingered.
+func (c *Consumer) linger(ctx context.Context, peers *Peers) (lingered bool) {
+	c.locked(func() { lingered = c.source.Lingers() })
+	if !lingered {
+		return false
+	}
+	_ = c.mu.Wait(ctx, func() bool { return !c.source.HasEarlier() })
+	if last := peers.finish(); !last {
+		c.locked(c.dispatcher.RescueAll)
+		peers.wait(ctx)
+	}
+	c.locked(c.source.EndLinger)
+	return true
 }
 
 // Close abandons all work without sending a verdict, and waits for the consumer's
@@ -112,7 +166,8 @@ func (c *Consumer) cancelHandlers() { c.dispatcher.Enter(settlement.Cancelled) }
 // cancelIfDraining cancels the handlers early if the plugin has more to store. Their keys' later
 // messages may be filling the window.
 func (c *Consumer) cancelIfDraining() {
-	if c.source.Draining() && c.executor.CanStore() {
+	hasMore := c.source.Draining() && (!c.source.Lingers() || c.source.Exhausted())
+	if hasMore && c.executor.CanStore() {
 		c.cancelHandlers()
 	}
 }

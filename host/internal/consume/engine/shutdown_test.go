@@ -159,7 +159,7 @@ func TestShutdownEndsAtItsTimeoutAndListsRunningHandlers(t *testing.T) {
 					want := min(limit, time.Until(began.Add(takes[i])))
 					ctx, cancel := context.WithTimeout(t.Context(), limit)
 					b.consumer.StopIntake()
-					left := b.consumer.Drain(ctx)
+					left := b.consumer.Drain(ctx, NewPeers(1))
 					cancel()
 					if took := time.Since(start); took != want {
 						t.Errorf("handler of %v: shutdown took %v, want %v", takes[i], took, want)

@@ -195,8 +195,12 @@ func (a *attempt) identity() []byte {
 // fromPlugin reports whether the transport delivered the message.
 func (a *attempt) fromPlugin() bool { return a.item.Origin == stream.FromPlugin }
 
-// stored reports whether the delivery is a local retry from the journal.
-func (a *attempt) stored() bool { return a.item.Origin == stream.FromStoredRetry }
+// inJournal reports whether the delivery is a claimed entry of the journal.
+func (a *attempt) inJournal() bool { return a.item.Origin == stream.FromStoredRetry }
+
+// stored reports whether the delivery is a local retry from the journal. A spooled message is not, and so meets
+// an outage like a new one: it gets a new entry, behind those of the messages that ran before it.
+func (a *attempt) stored() bool { return a.inJournal() && !a.item.Spooled() }
 
 // replayed reports whether the delivery is a stored dead letter.
 func (a *attempt) replayed() bool { return a.item.Origin == stream.FromDeadLetter }
@@ -287,7 +291,7 @@ func (e *Executor) EnterBatch() (leave func()) {
 
 // takenOver reports whether another replica may have claimed the delivery since this one did.
 func (a *attempt) takenOver() bool {
-	return a.stored() && a.item.Local.LeasedUntil != nil && !time.Now().Before(a.item.Local.LeasedUntil())
+	return a.inJournal() && a.item.Local.LeasedUntil != nil && !time.Now().Before(a.item.Local.LeasedUntil())
 }
 
 // suspect reports whether a host that crashed may have been handling the message. A broker can redeliver
@@ -297,11 +301,11 @@ func (a *attempt) suspect(watch *crash.Watch) bool {
 		return false
 	}
 	count := a.item.Delivery().Attempt
-	if a.stored() && a.item.Local.Recovered || a.e.rules.IsOver(uint64(count)) {
+	if a.inJournal() && a.item.Local.Recovered || a.e.rules.IsOver(uint64(count)) {
 		return true
 	}
 	d := crash.Delivery{
-		Scope: a.Delivery.Scope, Received: a.item.Received, Stored: a.stored(),
+		Scope: a.Delivery.Scope, Received: a.item.Received, Stored: a.inJournal(),
 		Redelivered: a.fromPlugin() && count > 1, Unsettled: a.item.Caps.Unsettled,
 	}
 	return watch.Suspect(d) || watch.AnyMarked() && watch.Marked(a.Delivery.ID())
@@ -338,7 +342,7 @@ func (a *attempt) fateOf(c fate.Failure) fate.Fate {
 // fateOfResult decides what happens to a message whose handler has returned r, and returns any outage that made a
 // publish fail. The flag probe marks a circuit breaker's probe that stays unacked if it fails.
 func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage) {
-	c := fate.Failure{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
+	c := fate.Failure{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe, OneType: r.TypeDown}
 	cause := noPublishOutage
 	switch kind := r.Outcome.Kind; {
 	case r.Outage:

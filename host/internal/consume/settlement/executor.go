@@ -68,6 +68,8 @@ type Options struct {
 
 	// DropsOverflow means that the source discards new messages if the host is slow to take them.
 	DropsOverflow bool
+	// Spools means that its senders do not wait either, so messages that cannot start soon go to the journal.
+	Spools bool
 
 	// Local and Crashes are nil without a journal.
 	Local   *local.Queue
@@ -150,6 +152,8 @@ type Executor struct {
 	// Guarded by the lock.
 	active     []*Settlement // the settlements that have begun and not finished
 	storing    int           // active settlements that wait for the write of a local retry
+	rescuing   int           // those of them that are rescues
+	begun      uint64        // counts the calls of Settlement.Begin
 	lastWanted uint64        // the ID of the delivery at which the subscription has stopped; otherwise the highest ID
 	tally      tally
 	abandoned  Abandoned
@@ -212,6 +216,9 @@ func (e *Executor) FlushLogs() { e.log.flush() }
 
 // DropsOverflow returns Options.DropsOverflow.
 func (e *Executor) DropsOverflow() bool { return e.o.DropsOverflow }
+
+// Spools reports whether the subscription has a spool; see Options.Spools.
+func (e *Executor) Spools() bool { return e.o.Spools && e.CanStore() }
 
 // halt calls Dispatcher.Halt. The caller does not hold the lock.
 func (e *Executor) halt() {
@@ -318,6 +325,7 @@ type tally struct {
 	reporting int
 	waited    uint64
 	moved     uint64
+	kept      uint64 // stored by shutdown, without a failed attempt
 	moving    bool
 }
 
@@ -344,6 +352,9 @@ func (e *Executor) Counters() Counters {
 // Left returns how many deliveries were released to a source that cannot redeliver them. The caller
 // holds the lock.
 func (e *Executor) Left() uint64 { return e.tally.left }
+
+// Kept returns how many messages shutdown has stored for the next start. The caller holds the lock.
+func (e *Executor) Kept() uint64 { return e.tally.kept }
 
 // SetMoving sets whether new deliveries are counted as stored by a move between brokers. The caller holds the lock.
 func (e *Executor) SetMoving(on bool) { e.tally.moving = on }

@@ -98,6 +98,8 @@ type HandlerResult struct {
 	Awaits *core.Destination
 	// HandlerDown means that the subscription's only handler cannot start, so no other message can run either.
 	HandlerDown bool
+	// TypeDown means that the handler of the message's type cannot start, but those of other types may.
+	TypeDown bool
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
 }

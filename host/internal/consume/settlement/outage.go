@@ -252,8 +252,9 @@ func (d *sends) awaitsOtherReceipts() bool {
 	return false
 }
 
+// sortByArrival goes by the start of each delivery, because those from the spool have IDs of their own.
 func sortByArrival(all []*sends) {
-	slices.SortFunc(all, func(a, b *sends) int { return cmp.Compare(a.s.run.id, b.s.run.id) })
+	slices.SortFunc(all, func(a, b *sends) int { return cmp.Compare(a.s.number, b.s.number) })
 }
 
 // awaitsLastReceipts reports whether the delivery is about to go back to its source, and only waits for its

@@ -231,7 +231,7 @@ func (p planner) chooseSteps() {
 func (p planner) planStorage() {
 	d := p.decision
 	switch {
-	case !p.fromPlugin():
+	case !p.fromPlugin() && !p.item.Spooled():
 		d.Retry = fate.Route{}
 	case !d.Retry.Local:
 		d.Retry, d.profile = LocalRoute(true), nil
@@ -257,7 +257,7 @@ func (p planner) crashPolicy() *fate.Policy {
 func (p planner) retriesLocally() bool {
 	d := p.decision
 	return slices.ContainsFunc(d.plan.Steps[:d.plan.N], func(step fate.Step) bool {
-		return step.Do == fate.ActRedeliver || step.To == fate.TargetRetry && d.Retry.Local || step.Do == fate.ActRequeue && p.stored()
+		return step.Do == fate.ActRedeliver || step.To == fate.TargetRetry && d.Retry.Local || step.Do == fate.ActRequeue && p.inJournal()
 	})
 }
 
@@ -333,7 +333,7 @@ func (p planner) retryPlace() string {
 		switch {
 		case step.Do == fate.ActRedeliver, step.Do == fate.ActHold, step.Do == fate.ActRequeue && p.replayed():
 			return diagnosis.InMemory
-		case step.Do == fate.ActRequeue && p.stored(), isCopy && step.Do == fate.ActStore:
+		case step.Do == fate.ActRequeue && p.inJournal(), isCopy && step.Do == fate.ActStore:
 			return diagnosis.InJournal
 		case isCopy && step.Do == fate.ActPublishLater:
 			return diagnosis.InMemory

@@ -37,8 +37,9 @@ type Settlement struct {
 	// of that key may start.
 	OwnsKey bool
 
-	moved    bool // the settlement began during a move between brokers
-	index    int  // the settlement's position in Executor.active
+	moved    bool   // the settlement began during a move between brokers
+	number   uint64 // orders the settlements by when they began
+	index    int    // the settlement's position in Executor.active
 	decision decision
 	run      run
 	waiter   waiter
@@ -54,7 +55,8 @@ func (s *Settlement) Begin(item *stream.Item) {
 	s.item, s.caps = item, item.Caps
 	s.cancel, s.corrected, s.SnoozeTime = nil, false, 0
 	s.moved = s.e.tally.moving
-	s.index = len(s.e.active)
+	s.e.begun++
+	s.number, s.index = s.e.begun, len(s.e.active)
 	s.e.active = append(s.e.active, s)
 }
 
@@ -140,6 +142,11 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 			s.Report(&s.run.result)
 		}
 		return transfer{s}.start(nil)
+	case r.Outcome.Kind == core.OutcomeFailFast && s.e.o.DropsOverflow && !s.item.Returns() && s.e.CanStore():
+		s.Report(&s.run.result)
+		s.e.halt()
+		s.e.fail(cmp.Or(r.Err, errNoCause))
+		return transfer{s}.store(s.unfinishedPast(true))
 	case len(r.Publishes) > 0:
 		sendAll(s)
 		return false
@@ -158,7 +165,23 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 		transfer{s}.renew()
 		return false
 	}
-	past := &stream.Past{Due: due, Backlog: s.e.Phase() != Running && !s.item.Returns()}
+	past := s.unfinishedPast(s.item.Started)
+	if !due.IsZero() {
+		past.Due, past.Awaits, past.Backlog = due, core.Destination{}, false
+	}
+	return transfer{s}.store(past)
+}
+
+// unfinishedPast returns what the journal must keep with a message that has not failed here, and should run
+// before newer ones. If it has started, it also goes before those that were stored while it ran.
+func (s *Settlement) unfinishedPast(started bool) *stream.Past {
+	past := &stream.Past{Backlog: !s.item.Returns() && (started || s.e.Phase() != Running)}
+	switch {
+	case started:
+		past.Due = s.item.Received
+	case s.e.Spools() && s.item.OrderKey == "":
+		past.Awaits, past.Backlog = stored.Spool(), true
+	}
 	switch {
 	case s.caps.Counts == core.CountNone:
 		past.Attempts = s.Delivery.Attempt.Copies
@@ -166,7 +189,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 		past.Attempts = max(s.Delivery.Number, 1) - 1
 	}
 	past.History = stored.QueuedHistory(past.Attempts, convert.LastError(s.item.Delivery().LastError))
-	return transfer{s}.store(past)
+	return past
 }
 
 // Report passes a result to Executor.OnResult. Callers of Settle need not call it.
@@ -535,6 +558,9 @@ func (x ending) finish() (reusable bool) {
 	if result == ResultRetried && (s.moved || r.onlyWaits()) {
 		e.tally.waited++
 	}
+	if result == ResultRetried && r.purpose == diverting && e.Phase() != Running {
+		e.tally.kept++
+	}
 	if isLost && r.interruption.byHost() {
 		e.abandoned.Lost++
 	}
@@ -660,7 +686,8 @@ func (x ending) returnTicket() {
 // summary returns the partly filled argument for Options.Finished, or nil if that is not to be called.
 func (x ending) summary() *Finished {
 	s := x.s
-	if s.e.o.Finished == nil || s.run.purpose == diverting || s.admission == passing {
+	onlyStored := s.run.purpose == diverting && s.run.result.Outcome.Kind != core.OutcomeFailFast
+	if s.e.o.Finished == nil || onlyStored || s.admission == passing {
 		return nil
 	}
 	s.dropBorrowed()

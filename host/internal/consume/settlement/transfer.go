@@ -71,6 +71,9 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
 	if cause.to.Endpoint == "" {
+		if s.e.Phase() != Running && !s.item.Returns() && len(unsent) == 0 { // see unfinishedPast
+			past.Backlog, past.Due = true, s.item.Received
+		}
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // cloned, because its buffer is reused
@@ -227,7 +230,9 @@ func (e *Executor) Backlogs() (all []Backlog) {
 // The caller holds the lock.
 func (e *Executor) AwaitedEndpoint() string {
 	for _, w := range stored.Waits(e.o.Local.Stats()) {
-		return w.Awaits.Endpoint
+		if w.Awaits != stored.Spool() {
+			return w.Awaits.Endpoint
+		}
 	}
 	return e.outages.congestion.endpoint
 }
@@ -251,16 +256,6 @@ func (e *Executor) TakeReconnected() (reconnected []core.Destination) {
 // HasReruns reports whether messages that were stored for a destination have yet to run, and would not fail at once.
 func (e *Executor) HasReruns(to core.Destination) bool {
 	return age(e.outageOf(to, true).since) < fate.OverflowPatience && e.o.Local.Unsent(to) != local.NoneUnsent
-}
-
-// Recovering returns how many messages wait in the journal for destinations that work again.
-func (e *Executor) Recovering() (messages int) {
-	for _, w := range stored.Waits(e.o.Local.Stats()) {
-		if e.outageOf(w.Awaits, true).blame == fate.BlameDependency {
-			messages += w.Entries
-		}
-	}
-	return messages
 }
 
 // ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped

@@ -491,9 +491,10 @@ const maxStoring = 4096
 // localWait waits for the journal to store a local retry, or a dead letter that reserves its key.
 // Such writes keep their order, so only a failed ownership check can withdraw one.
 type localWait struct {
-	s     *Settlement
-	check *local.OwnerCheck // confirms ownership of the key before the write; nil if not needed
-	token uint64
+	s      *Settlement
+	check  *local.OwnerCheck // confirms ownership of the key before the write; nil if not needed
+	token  uint64
+	rescue bool
 }
 
 // KeyBlocked reports whether a new message with the ordering key must wait in the journal, behind an
@@ -510,6 +511,18 @@ func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
 // holds the lock.
 func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 
+// Rescuing reports whether a rescued message waits for its journal write. The caller holds the lock.
+func (e *Executor) Rescuing() bool { return e.rescuing > 0 }
+
+// HasSpool reports whether the spool has unclaimed messages, or is about to.
+func (e *Executor) HasSpool() bool { return e.o.Local.HasSpool() }
+
+// HasDueRetries reports whether the journal has unclaimed retries that are due.
+func (e *Executor) HasDueRetries() bool {
+	due := e.o.Local.Stats().NextDue
+	return !due.IsZero() && !due.After(time.Now())
+}
+
 // MayStore returns the most entries that the started deliveries can add to the journal. The caller holds the lock.
 func (e *Executor) MayStore() int { return max(len(e.active), e.storing) }
 
@@ -524,7 +537,7 @@ func storeLocally(s *Settlement) (done, waits bool) {
 		key = s.item.OrderKey
 	}
 	switch dead := r.step.To == fate.TargetDead && s.decision.Dead.Store; {
-	case dead && s.stored():
+	case dead && s.inJournal():
 		s.item.Local.Letter = letterOf(r.copy) // the dead letter replaces the journal entry when the delivery is acked
 		return true, false
 	case dead && e.o.LetterReservesKey && key != "" && r.copy != nil:
@@ -557,8 +570,11 @@ func storeLocally(s *Settlement) (done, waits bool) {
 // startLocalWait takes the ordering key from s and starts the wait. canWait means that the write
 // can wait for others to share its commit.
 func startLocalWait(s *Settlement) (w *localWait, canWait bool) {
-	w, s.OwnsKey = &localWait{s: s}, false
+	w, s.OwnsKey = &localWait{s: s, rescue: s.item.Rescued}, false
 	s.e.Lock.Lock()
+	if w.rescue {
+		s.e.rescuing++
+	}
 	if _, limited := s.item.OwnedUntil(); limited {
 		w.check = s.e.o.Local.NewOwnerCheck()
 	}
@@ -572,6 +588,9 @@ func (w *localWait) onWritten(err error) {
 	s, e := w.s, w.s.e
 	e.Lock.Lock()
 	e.storing--
+	if w.rescue {
+		e.rescuing--
+	}
 	if e.storing == maxStoring-1 {
 		e.Dispatcher.Wake()
 	}

@@ -274,9 +274,13 @@ func (w *Window) accept(d *destination, p *Item) {
 	if d.fault != nil && p == d.probe {
 		w.turns.succeeded(d.family)
 	}
+	w.forgetRefusals(d)
+	d.acceptedAt = time.Now()
+}
+
+func (w *Window) forgetRefusals(d *destination) {
 	w.turns.cancel(d.turn)
-	d.fault, d.refusedID, d.turn, d.mayTry = nil, "", nil, false
-	d.acceptedAt, d.backoff = time.Now(), 0
+	d.fault, d.refusedID, d.turn, d.mayTry, d.backoff = nil, "", nil, false, 0
 	d.delays.Reset()
 }
 

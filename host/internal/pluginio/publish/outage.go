@@ -88,8 +88,19 @@ func (w *Window) SetConnected(up bool) {
 		w.beginOutage()
 		o.disconnected = true
 		w.suspendQueued()
+		w.excuseRefusals()
 	}
 	w.admit()
+}
+
+// excuseRefusals forgets the refusals that have only just preceded the report of a lost connection. Their
+// destinations would otherwise still count as failing after the reconnect.
+func (w *Window) excuseRefusals() {
+	for _, d := range w.destinations {
+		if d.fault != nil && d.fault.Code == core.FaultUnavailable && time.Since(d.firstRefused) <= linkLag {
+			w.forgetRefusals(d)
+		}
+	}
 }
 
 // Lose refuses the publishes that wait for an endpoint that has failed permanently, and all

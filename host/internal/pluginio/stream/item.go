@@ -4,6 +4,7 @@ package stream
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -36,8 +37,10 @@ type Item struct {
 	OrderKey string
 	// Independent means that the message has no order to keep, or that the source holds back its key's later messages.
 	Independent bool
-	// Rescued means that the message is stored without running, because the source might not deliver it again.
+	// Rescued means that the message is stored without running, because the source might lose messages otherwise.
 	Rescued bool
+	// Started means that a rescued message has been in a handler, which has not finished it.
+	Started bool
 	// Requeued means that this stream has requeued the message before.
 	Requeued bool
 
@@ -91,6 +94,17 @@ func (i *Item) Delivery() *frame.Delivery { return &i.frame.Items[i.index] }
 
 // Generation returns the plugin generation that delivered the item.
 func (i *Item) Generation() uint64 { return i.conn.Number }
+
+// ByArrival compares two of a subscription's deliveries from its plugin.
+func ByArrival(a, b *Item) int {
+	return cmp.Or(cmp.Compare(a.Generation(), b.Generation()), cmp.Compare(a.ID, b.ID))
+}
+
+// AddTo adds the credit that the item uses to a total.
+func (i *Item) AddTo(total *frame.Credit) {
+	total.Messages++
+	total.Bytes += i.weight
+}
 
 // Void says whether the delivery has ended without a verdict.
 func (i *Item) Void() fate.Void { return fate.Void(i.void.Load()) }
@@ -214,7 +228,7 @@ func (i *Item) Redeliver() {
 // must keep that message, because the original now counts as redelivered.
 func (i *Item) Replace() *Item {
 	c := i.conn
-	next := &Item{ID: i.ID, Received: i.Received, Caps: i.Caps, OrderKey: i.OrderKey, conn: c, frame: i.frame, index: i.index}
+	next := &Item{ID: i.ID, Received: i.Received, Caps: i.Caps, OrderKey: i.OrderKey, Started: true, conn: c, frame: i.frame, index: i.index}
 	next.void.Store(uint32(fate.VoidGone))
 	i.frame.Retain(1)
 	i.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
@@ -250,7 +264,8 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(fate.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
-	i.Rescued, i.Requeued, i.revoked, i.taken, i.settled, i.running = false, false, false, false, false, false
+	i.Rescued, i.Started, i.Requeued = false, false, false
+	i.revoked, i.taken, i.settled, i.running = false, false, false, false
 	c.source.free = append(c.source.free, i)
 }
 

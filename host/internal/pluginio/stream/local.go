@@ -34,6 +34,8 @@ type Local struct {
 	Recovered bool
 	// Backlog means that the entry was stored with Past.Backlog, and that it has not run since.
 	Backlog bool
+	// Spooled means that the entry was claimed from the spool; see stored.Spool.
+	Spooled bool
 	// JustAdded means that the entry was claimed as it was stored; see Past.Claim.
 	JustAdded bool
 	// Probe means that an earlier entry had to wait again for the same destination, and none has succeeded since.
@@ -78,8 +80,8 @@ type Past struct {
 	// Claim means that a new entry must be stored claimed, because Publishes have already had their turn in
 	// the publish window.
 	Claim bool
-	// Backlog means that the delivery is about to be stored, and should run before newer ones. Either shutdown has
-	// no time for it, or its handler could not wait for a destination to reconnect.
+	// Backlog means that the delivery is about to be stored, and should run before newer ones. Either no worker
+	// has time for it, or its handler could not wait for a destination to reconnect.
 	Backlog bool
 	// OverQuota means that a full quota has refused one of Publishes.
 	OverQuota bool
@@ -87,6 +89,9 @@ type Past struct {
 
 // Handled reports whether the delivery comes from the journal after its handler has succeeded.
 func (i *Item) Handled() bool { return i.Past != nil && !i.Past.Publishes.Empty() }
+
+// Spooled reports whether the delivery has waited in the journal only for a worker, like a new message.
+func (i *Item) Spooled() bool { return i.Local != nil && i.Local.Spooled }
 
 // Line links local retries of one ordering key that were injected together.
 type Line struct {

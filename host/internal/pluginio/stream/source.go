@@ -132,6 +132,7 @@ type Source struct {
 
 	conn       *conn // the current stream; nil while detached
 	intake     intake
+	lingers    bool // see Drain
 	withheld   bool
 	withheldAt time.Time // when the credit was last withheld
 	probing    bool      // a circuit breaker is prefetching probes; see SetProbing
@@ -218,15 +219,40 @@ func (s *Source) Stop() {
 
 // Drain is like Stop, but first lets the plugin deliver the messages that its source would lose. It does
 // nothing and returns false if there can be none.
-func (s *Source) Drain() bool {
-	loses := func(c core.Capabilities) bool { return c.Unsettled == core.UnsettledLost }
+//
+// If mayLinger is set and nobody else would get the source's next messages, the plugin also goes on
+// reading until EndLinger.
+func (s *Source) Drain(mayLinger bool) bool {
 	if s.intake != intakeOpen || !s.Delivering() || !slices.ContainsFunc(s.conn.Profiles, loses) {
 		return false
 	}
-	s.intake, s.conn.out.drain = intakeDraining, true
-	monitor.Signal(s.conn.wake)
-	s.conn.endSeek(ErrDetached)
+	c := s.conn
+	redelivers := slices.ContainsFunc(c.Profiles, func(c core.Capabilities) bool { return !loses(c) })
+	s.intake, s.lingers = intakeDraining, mayLinger && (!redelivers || c.sawLosing)
+	c.out.drain, c.lastBeforeDrain = !s.lingers, c.lastID
+	monitor.Signal(c.wake)
+	c.endSeek(ErrDetached)
 	return true
+}
+
+func loses(c core.Capabilities) bool { return c.Unsettled == core.UnsettledLost }
+
+// Lingers reports whether the plugin goes on reading during a Drain.
+func (s *Source) Lingers() bool { return s.lingers && s.Draining() }
+
+// EndLinger lets the plugin finish its Drain.
+func (s *Source) EndLinger() {
+	if s.Lingers() {
+		s.conn.out.drain = true
+		monitor.Signal(s.conn.wake)
+	}
+	s.lingers = false
+}
+
+// HasEarlier reports whether a delivery from before the call of Drain is unfinished.
+func (s *Source) HasEarlier() bool {
+	c := s.conn
+	return s.injected > 0 || c != nil && c.window.first != nil && c.window.first.ID <= c.lastBeforeDrain
 }
 
 // Draining reports whether the plugin has not finished a Drain.

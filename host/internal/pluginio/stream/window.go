@@ -46,6 +46,14 @@ func (s *Source) Unsettled() int {
 	return s.injected + int(s.conn.window.used.Messages)
 }
 
+// UsedBytes returns the size of the deliveries that use credit.
+func (s *Source) UsedBytes() uint64 {
+	if s.conn == nil {
+		return 0
+	}
+	return s.conn.window.used.Bytes
+}
+
 // Full reports whether the plugin has no byte credit left, or has no message credit left while at least
 // n deliveries are unsettled.
 func (s *Source) Full(n int) bool {

@@ -37,6 +37,10 @@ type Target struct {
 	// Queued returns how many claimed entries wait for a worker, and whether more may be claimed.
 	// None may during a pause, for example.
 	Queued func() (n int, mayClaim bool)
+	// Spooled returns how many claimed entries of the spool wait for a worker.
+	Spooled func() int
+	// RoundEnded is called after each round of writes and claims. works is false if nothing can be stored or claimed.
+	RoundEnded func(works bool)
 	// Answered is called when a Lookup is done, with the time that its first key has waited.
 	Answered func(waited time.Duration)
 	// ProbeDelay returns the time between two tries of a failing destination, or 0 if it works.
@@ -69,7 +73,13 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	}
 	starved, waiting := false, q.Target.WaitingBytes(q.memory)
 	for _, g := range groups {
-		c, ok := q.sizeClaim(g, sharing, queued, waiting, now)
+		var c localretry.Claim
+		var ok bool
+		if g.isSpool() {
+			c, ok = q.sizeSpoolClaim(g, q.Target.Spooled(), now)
+		} else {
+			c, ok = q.sizeClaim(g, sharing, queued, waiting, now)
+		}
 		if !ok {
 			q.noteClaimed(g, false)
 			starved, wait = true, min(wait, ReadAhead)
@@ -122,6 +132,19 @@ func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now t
 	wanted := c.Messages > ahead/4
 	q.memory.Use(q.bytes, wanted && c.Bytes <= 0 && q.bytes < maxBytes)
 	return c, wanted && c.Bytes > 0
+}
+
+// sizeSpoolClaim is sizeClaim for the spool. New messages wait for it, so it has limits of its own, which claimed
+// retries cannot use up. They are those of the window in which its messages would otherwise wait.
+func (q *Queue) sizeSpoolClaim(g *waitGroup, queued int, now time.Time) (c localretry.Claim, ok bool) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	ahead, limit := q.pace.Get(now), max(maxClaimed/2, 2*q.Target.Capacity)
+	c = localretry.Claim{
+		Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now, Awaits: g.awaits,
+		Messages: min(q.Target.Capacity+ahead-queued, limit-g.entries), Bytes: maxBytes/2 - g.bytes,
+	}
+	return c, c.Messages > min(ahead, g.entries)/4 && c.Bytes > 0
 }
 
 // claim claims entries, injects them and returns their number. g may be nil.

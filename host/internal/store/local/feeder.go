@@ -186,7 +186,16 @@ func (f *Feeder) writing() bool { return f.writer.Pending() > 0 || f.staleStats 
 
 // round commits the queued writes, answers the lookups and feeds due entries to their
 // subscriptions. It implements batch.Round.
-func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
+func (f *Feeder) round(ctx context.Context) (time.Duration, error) {
+	wait, err := f.commitAndFeed(ctx)
+	works := err == nil && (f.shared == nil || f.leased(f.lease()))
+	for _, q := range f.queues {
+		q.Target.RoundEnded(works)
+	}
+	return wait, err
+}
+
+func (f *Feeder) commitAndFeed(ctx context.Context) (wait time.Duration, err error) {
 	f.mu.Lock()
 	lookups := f.takeLookups()
 	f.mu.Unlock()

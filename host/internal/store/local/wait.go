@@ -104,6 +104,22 @@ func (q *Queue) Unsent(to core.Destination) Unsent {
 	return ManyUnsent
 }
 
+// HasSpool reports whether the spool has unclaimed entries, or is about to. q may be nil.
+func (q *Queue) HasSpool() bool {
+	if q == nil {
+		return false
+	}
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	if g := q.groups[stored.Spool()]; g != nil {
+		return g.writing > 0 || g.unclaimed
+	}
+	return waitFor(&q.stats, stored.Spool()).Ready
+}
+
+// isSpool reports whether the group's entries wait only for a worker, and so need no probes. g may be nil.
+func (g *waitGroup) isSpool() bool { return g != nil && g.awaits == stored.Spool() }
+
 // group returns the group of a destination, or nil for the zero Destination. The caller holds the lock.
 func (q *Queue) group(to core.Destination) *waitGroup {
 	if !to.IsZero() && q.groups[to] == nil {
@@ -131,7 +147,7 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, l *stream.Local) {
 	g.entries++
 	g.bytes += int64(e.Message.Size())
 	g.unsent.Add(1)
-	l.Unsent = &g.unsent
+	l.Unsent, l.Spooled = &g.unsent, g.isSpool()
 	if l.JustAdded { // the group has not admitted this entry, so it must not use up the limit
 		g.grow(1, time.Now())
 	}

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
@@ -79,6 +80,18 @@ func (j *BreakableJournal) Write(ctx context.Context, b host.JournalBatch) ([]st
 		return nil, ErrBroken
 	}
 	return j.Journal.Write(ctx, b)
+}
+
+// UngroupedJournal is a journal that ignores Entry.Awaits, as a third party's may.
+type UngroupedJournal struct{ *journal.Journal }
+
+func (j UngroupedJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	for _, entries := range [][]localretry.Entry{b.Add, b.Reschedule} {
+		for i := range entries {
+			entries[i].Awaits = core.Destination{}
+		}
+	}
+	return j.Journal.WriteLocal(ctx, b)
 }
 
 // FullDiskJournal fails its writes of local retries while Full is on.

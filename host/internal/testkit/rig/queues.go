@@ -19,6 +19,7 @@ type Queues struct {
 	Mu    sync.Mutex
 	named map[string]*Queue
 	conns int // open connections
+	added int // messages
 
 	// These fields control the transport's behaviour. Set them before the host runs.
 	Name         string // the transport's name; "queues" by default
@@ -41,6 +42,7 @@ type Queues struct {
 	Settled      func(m core.Message, v pluginapi.Verdict)     // called for each verdict
 	SilentUntil  map[string]time.Time                          // withholds a destination's receipts until this time
 	NeverRestart bool
+	SharedQueue  bool                                // see pluginapi.RegistrationReport
 	Drains       bool                                // a shutdown delivers the queued messages; see pluginapi.Drainer
 	Latency      time.Duration                       // delays each receipt
 	Reports      []byte                              // resume data that each connection reports
@@ -66,9 +68,10 @@ type Queue struct {
 
 // Item is one message in a queue.
 type Item struct {
-	M     core.Message
-	carry []byte
-	Count uint32
+	M      core.Message
+	carry  []byte
+	Count  uint32
+	number int // the message's place in the order of publishes
 }
 
 // KindA describes the most common kind of source, with individual acks and no delivery count.
@@ -110,11 +113,12 @@ func (q *Queues) Take(m core.Message, carry []byte) {
 // add implements Take. The caller must hold q.Mu.
 func (q *Queues) add(m core.Message, carry []byte) {
 	m = m.Clone()
+	q.added++
 	exact := q.Queue(m.Name)
 	exact.took = append(exact.took, m)
 	for name, x := range q.named {
 		if matches(name, m.Name) {
-			x.Ready = append(x.Ready, &Item{M: m, carry: slices.Clone(carry)})
+			x.Ready = append(x.Ready, &Item{M: m, carry: slices.Clone(carry), number: q.added})
 			x.wakeReaders()
 		}
 	}
@@ -224,7 +228,7 @@ func (q *Queues) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 			})
 			continue
 		}
-		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name)})
+		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name), SharedQueue: q.SharedQueue})
 	}
 	for _, t := range u.Destinations {
 		if q.Targets != nil {
@@ -342,8 +346,9 @@ func (c *QueueConn) Close(context.Context) ([]byte, error) {
 			s.x.Subs = slices.DeleteFunc(s.x.Subs, func(o *QueueSub) bool { return o == s })
 			for i := range s.Mine {
 				delete(s.x.out, i)
-				s.x.Ready = append([]*Item{i}, s.x.Ready...)
+				s.x.Ready = append(s.x.Ready, i)
 			}
+			slices.SortFunc(s.x.Ready, func(a, b *Item) int { return a.number - b.number })
 			clear(s.Mine)
 			s.x.wakeReaders()
 		}

@@ -83,7 +83,7 @@ func (j attemptWatcher) WriteLocal(ctx context.Context, b localretry.Batch) erro
 	for _, e := range slices.Concat(b.Add, b.Reschedule) {
 		r := j.g.readingIn(e.Message.Payload)
 		r.attemptsUsed = max(r.attemptsUsed, int(e.Attempts))
-		r.awaits = e.Awaits.Endpoint != ""
+		r.awaits = e.Awaits.Endpoint == "uplink"
 	}
 	return nil
 }
@@ -139,6 +139,7 @@ func (g *gateway) noteIfEmptied() {
 func (g *gateway) countAccess(r *reading, o *offline) {
 	switch {
 	case o == nil || g.now() < o.since+returnTime:
+	case !r.awaits && r.runs == 0: // it has waited for a worker, not for the uplink
 	case r.retryAccess > 0:
 		r.retryAccess--
 	default:
@@ -162,7 +163,7 @@ func (g *gateway) excuseKill(killed *gatewayReplica) {
 		if r.claimedBy == killed && g.Replicas > 1 { // the claim lasts until the lease of the killed process ends
 			r.claimedBy = new(gatewayReplica)
 		}
-		if unacked && stored {
+		if unacked && stored || r.entries > 1 {
 			r.twins++
 		}
 		if (unacked || stored) && r.confirmedAt > 0 && g.now()-r.confirmedAt < recordTime {
@@ -374,10 +375,10 @@ func (g *gateway) checkEnding(r *reading) {
 	}
 }
 
-// checkIntake checks that the host keeps reading, whatever its uplink and its worker do. If the handler calls
-// Publish, messages may wait for slow calls and for a backlog, but the source must still drop none.
+// checkIntake checks that the host keeps reading, whatever its uplink and its worker do. If the handler works or
+// calls Publish, a few messages may wait long in the source, but it must still drop none.
 func (g *gateway) checkIntake() {
-	if g.NoJournal || g.callsPublish() {
+	if g.NoJournal || g.callsPublish() || g.Work > 0 {
 		return
 	}
 	for _, v := range history.CheckIntake(g.events, intakeTime, g.restarts) {
@@ -403,11 +404,12 @@ func (g *gateway) checkTopicOrder() {
 }
 
 // checkStoredOrder checks that publishes from the journal first arrive in the order of their entries.
-// It leaves out messages that were stored to run their handler, and those with two entries.
+// It leaves out messages that were stored to run their handler, those that a second outage has interrupted, and
+// those with two entries.
 func (g *gateway) checkStoredOrder(firsts []arrival) {
 	var previous arrival
 	for _, a := range firsts {
-		if !a.fromJournal || a.attemptsUsed > 0 || a.awaitedWorker || a.twins > 0 {
+		if !a.fromJournal || a.attemptsUsed > 0 || a.awaitedWorker || a.interrupted || a.twins > 0 {
 			continue
 		}
 		// Several workers can publish at the same instant, and Go may run them in any order.

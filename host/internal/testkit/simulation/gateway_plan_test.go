@@ -361,6 +361,11 @@ var gatewayScenarios = []struct {
 		p.Messages, p.Interval, p.Surge = 400, 50*time.Millisecond, surge{Messages: 300}
 		p.Size, p.Bandwidth = 1000, 40_000
 	}},
+	{"burst that outruns the handler, and then the link", func(p *gatewayPlan) {
+		p.Holds, p.handlerMix = true, handlerMix{SlowEvery: 10, Work: 50 * time.Millisecond}
+		p.Messages, p.Interval, p.Burst = 2600, 500*time.Microsecond, 100
+		p.Bandwidth, p.Window, p.SlowDisk = 50*p.Size, 1024, true
+	}},
 	{"stall with a fixed topic", func(p *gatewayPlan) {
 		stallAtTenASecond(p)
 		p.Output = "forward"
@@ -412,7 +417,7 @@ func TestGatewayForwardsEverything(t *testing.T) {
 			}
 			// A large scenario takes seconds, so it runs only with the plugin that queues publishes while disconnected.
 			if p.Holds || p.Messages < p.SourceLimit {
-				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p, "") })
+				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p) })
 			}
 		}
 	}
@@ -427,14 +432,14 @@ func TestGatewaySurvivesADayOffline(t *testing.T) {
 	p.Holds, p.Cuts = true, cutBeforeInput(offline)
 	p.Interval, p.SourceLimit = 10*time.Minute, 20 // few messages save CPU time, because the journal scans all entries every second
 	p.Messages = int(offline / p.Interval)
-	testGateway(t, p, "")
+	testGateway(t, p)
 }
 
-// testGateway runs a fixed scenario. The argument open is as in knownSeed.
-func testGateway(t *testing.T, p gatewayPlan, open string) {
+// testGateway runs a fixed scenario.
+func testGateway(t *testing.T, p gatewayPlan) {
 	economize(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := runGateway(p).result()
-		r.check(t, open)
+		r.check(t, "")
 	})
 }

@@ -20,13 +20,11 @@ const (
 	publishShare = 0.04
 	// longestWork is the longest slow call. It ends well within a shutdown's timeout.
 	longestWork = 10 * time.Second
-	// maxCatchUp is the longest backlog that Publish promises to run before new messages.
-	maxCatchUp = 2000
 )
 
-// handlerMix describes the calls of a handler that calls Publish.
+// handlerMix describes the calls of a handler.
 type handlerMix struct {
-	PublishEvery int // one call in this many publishes; the others need no uplink
+	PublishEvery int // one call in this many calls Publish; the others need no uplink
 	SlowEvery    int // one call in this many first works for the time Work
 	Work         time.Duration
 }
@@ -81,6 +79,10 @@ func drawPublishingGateway(d dice) gatewayPlan {
 		p.Stops = []stop{{At: at, Kill: d.of("kill").chance(0.5)}}
 	}
 	p.FailOnce = p.drawNumbers(d.of("fail once"), 0.4, 8)
+	if d.of("surge").chance(0.5) { // enough for the spool, beside what the source may already hold
+		p.Surge = surge{After: d.of("surge after").between(0, p.Messages-1), Messages: d.of("surge size").between(300, p.SourceLimit)}
+		p.Messages += p.Surge.Messages
+	}
 	return p
 }
 
@@ -97,18 +99,24 @@ var publishScenarios = []struct {
 	{"quick and slow calls", func(p *gatewayPlan) {
 		p.Workers, p.handlerMix = 8, handlerMix{PublishEvery: 5, SlowEvery: 100, Work: 3 * time.Second}
 	}},
-	{"backlog that new messages do not wait for", func(p *gatewayPlan) {
+	{"burst", func(p *gatewayPlan) {
+		p.Cuts, p.handlerMix = nil, handlerMix{PublishEvery: 7, SlowEvery: 10, Work: 20 * time.Millisecond}
+		p.Messages, p.Interval, p.Burst = 3000, 250*time.Microsecond, 100
+	}},
+	{"call that hangs", func(p *gatewayPlan) {
+		p.Cuts, p.handlerMix = nil, handlerMix{PublishEvery: 7, SlowEvery: 3000, Work: 20 * time.Second}
+		p.Messages, p.Interval = 3000, 8*time.Millisecond
+	}},
+	{"long backlog", func(p *gatewayPlan) {
 		p.Workers, p.Messages, p.Cuts = 32, 5000, cutBeforeInput(25*time.Second)
 		p.SlowDisk = true
 	}},
-	{slowBacklog, func(p *gatewayPlan) {
+	{"backlog of slow calls", func(p *gatewayPlan) {
 		p.Workers, p.handlerMix = 32, handlerMix{PublishEvery: 120, SlowEvery: 120, Work: longestWork}
 		p.Messages, p.Interval, p.Burst = 25_320, time.Second/120, 60
 		p.Cuts = []cut{{At: 3 * time.Second, Length: 150 * time.Second}}
 	}},
 }
-
-const slowBacklog = "backlog of slow calls"
 
 func TestGatewayThatCallsPublish(t *testing.T) {
 	for _, s := range publishScenarios {
@@ -118,17 +126,14 @@ func TestGatewayThatCallsPublish(t *testing.T) {
 			p.Messages, p.Interval, p.Burst, p.Latency = 2000, 10*time.Millisecond, 25, time.Millisecond
 			p.Cuts = cutBeforeInput(15 * time.Second)
 			s.change(&p)
-			testGateway(t, p, openScenarios[s.name])
+			testGateway(t, p)
 		})
 	}
 }
 
-// workAndPublish is the rest of a handler run that has not failed.
-func (p *gatewayProcess) workAndPublish(ctx context.Context, r *reading, payload []byte) error {
+// callPublish is the rest of a handler run that has not failed.
+func (p *gatewayProcess) callPublish(ctx context.Context, r *reading, payload []byte) error {
 	g := p.g
-	if r.number%g.SlowEvery == 0 && !sleep(ctx, g.Work) {
-		return context.Cause(ctx)
-	}
 	if r.number%g.PublishEvery != 0 {
 		g.locked(func() {
 			if p.life.Err() == nil {
@@ -150,6 +155,7 @@ func (p *gatewayProcess) noteFailedCall(r *reading, err error) {
 		return
 	}
 	p.note(r, "fails in Publish")
+	r.interrupted = r.interrupted || r.awaits
 	if !errors.Is(err, host.ErrEndpointDown) && r.posts > 0 {
 		r.releases++ // the call was already waiting, so its message may still be sent
 	}
@@ -159,13 +165,13 @@ func (p *gatewayProcess) noteFailedCall(r *reading, err error) {
 }
 
 // beginCatchUp notes which messages must run before new ones, now that the process has reconnected. Publish
-// promises that to one replica after an outage of a second, unless it has restarted or its backlog is too long.
-// The changelog also excepts a second outage that interrupts the backlog of the first.
+// promises that to one replica after an outage of a second, unless it has restarted, or a second outage has
+// interrupted the backlog of the first.
 func (p *gatewayProcess) beginCatchUp(outage time.Duration) {
 	g := p.g
 	interrupted := slices.ContainsFunc(g.readings, func(r *reading) bool { return r.entries > 0 && r.storedAs <= p.storesAtConnect })
 	p.storesAtConnect = g.stores
-	if g.Replicas > 1 || outage < time.Second || g.entries > maxCatchUp || interrupted || p.running.Err() != nil {
+	if g.Replicas > 1 || outage < time.Second || interrupted || p.running.Err() != nil {
 		return
 	}
 	g.catchUp = catchUp{since: g.now(), backlog: make(map[*reading]bool)}

@@ -82,7 +82,7 @@ type reading struct {
 	storedAs       int // the order in which the message was stored in the journal: 1 for the first
 	wasClaimed     bool
 	claimedBy      *gatewayReplica // nil while its entry is unclaimed
-	awaits         bool            // its journal entry has Awaits set
+	awaits         bool            // its journal entry awaits the uplink
 	confirmedAt    time.Duration
 	refusals       int // the refusals in a row that must each have used an attempt
 	refusedAt      time.Duration
@@ -91,11 +91,12 @@ type reading struct {
 	// These are about the latest run of a handler that calls Publish.
 	posts       int             // how many of its publishes have reached the plugin
 	metOutageIn *gatewayProcess // the process in which Publish failed for lack of a connection, or nil
+	interrupted bool            // it was rerun from the journal, and Publish failed again
 	caughtUp    bool            // this run, or an earlier one, had to precede new messages
 
 	// Counts of the faults that allow duplicates or extra work.
 	resends     int // the message arrived, but a fault lost the receipt
-	twins       int // a kill left the message in both the journal and the source
+	twins       int // a kill left the message in both the journal and the source, or in two entries
 	releases    int // its publish was pending when Publish failed, or when another replica could claim its entry
 	suspicion   int // the total weight of the connections that broke with the message in flight
 	retryAccess int // reads and writes of its journal entry that an ordinary retry explains
@@ -290,11 +291,16 @@ func (p *gatewayProcess) declare() {
 
 func (p *gatewayProcess) handle(ctx context.Context, m *host.Message[[]byte]) error {
 	r := p.g.readingIn(m.Value)
-	if err := p.recordRun(r, int(m.Attempt())); err != nil || p.publisher == nil {
+	if err := p.recordRun(r, int(m.Attempt())); err != nil {
 		return err
 	}
-	if p.g.callsPublish() {
-		return p.workAndPublish(ctx, r, m.Value)
+	switch g := p.g; {
+	case g.Work > 0 && r.number%g.SlowEvery == 0 && !sleep(ctx, g.Work):
+		return context.Cause(ctx)
+	case p.publisher == nil:
+		return nil
+	case g.callsPublish():
+		return p.callPublish(ctx, r, m.Value)
 	}
 	return p.publisher.PublishWith(m, m.Value, host.WithName("site/"+r.topic))
 }

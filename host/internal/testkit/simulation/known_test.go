@@ -20,14 +20,6 @@ type knownSeed struct {
 	open string
 }
 
-// The two ways in which a gateway that calls Publish loses messages.
-const (
-	// The uplink is cut silently, so every worker waits in Publish, and the host stops reading.
-	dropsInOutage = `^problem: "` + string(checkOverflow) + `" .* was dropped during an outage`
-	// After the reconnect, new messages wait in the source until a backlog of slow calls has run.
-	dropsInCatchUp = `^problem: "` + string(checkOverflow) + `" .* was dropped while the uplink works`
-)
-
 // knownSeeds are the seeds that have failed, with the scenario of each.
 var knownSeeds = []knownSeed{
 	// A replica freezes while its workers look up crash marks. It wakes after a move has drained.
@@ -52,6 +44,19 @@ var knownSeeds = []knownSeed{
 	{seed: 821992820, run: mainRun},
 	// A paused replica without a journal keeps a local retry, while another replica idles.
 	{seed: 727350496, run: mainRun},
+	// A shutdown stores a backlog while the only worker has a message of one of its keys.
+	{seed: 329895, run: mainRun},
+	// The uplink is cut silently, so every worker waits in Publish.
+	{seed: 14, run: publishRun},
+	{seed: 38, run: publishRun},
+	// After the reconnect, new messages wait for a backlog of slow calls.
+	{seed: 19, run: publishRun},
+	{seed: 30, run: publishRun},
+	{seed: 334, run: publishRun},
+	{seed: 388, run: publishRun},
+	// The destination counts as failing during a silent cut, before the plugin disconnects.
+	{seed: 649297821, run: publishRun},
+	{seed: 489331624, run: publishRun},
 
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
@@ -71,23 +76,7 @@ var knownSeeds = []knownSeed{
 	// A replica's retry copies time out while it is cut off, and reach the old broker after a move has drained it.
 	// The journal kept both messages and they run, but the move finishes with their duplicates on the old broker.
 	{seed: 843934850, run: movesRun, open: `^(stranded: |problem: the move has finished, and left |problem: nothing has progressed .* while )(d1|b2) `},
-	// A shutdown stores the messages of a running handler's key after those of other keys, so the only worker runs
-	// them out of order. The new messages, from b17 on, must not overtake any.
-	{seed: 329895, run: mainRun, open: `^overtaken: a\d+ .* the newer b(\d|1[0-6]) started`},
-
-	{seed: 14, run: publishRun, open: dropsInOutage},
-	{seed: 38, run: publishRun, open: dropsInOutage},
-	{seed: 19, run: publishRun, open: dropsInCatchUp},
-	{seed: 30, run: publishRun, open: dropsInCatchUp},
-	{seed: 334, run: publishRun, open: dropsInCatchUp},
-	{seed: 388, run: publishRun, open: dropsInCatchUp},
-	// The destination counts as failing during a silent cut, before the plugin disconnects. After the reconnect, new
-	// messages do not wait for the stored ones.
-	{seed: 649297821, run: publishRun, open: `^problem: "` + string(checkCatchUp)},
 }
-
-// openScenarios has the fixed scenarios that fail, by name, with a pattern like that of knownSeed.open.
-var openScenarios = map[string]string{slowBacklog: dropsInCatchUp}
 
 func TestKnownSeeds(t *testing.T) {
 	economize(t)
