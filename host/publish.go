@@ -48,14 +48,15 @@ func (p *Publisher[T]) Destination() core.Destination { return p.untyped().to }
 // guarantees depends on the transport. Publish blocks while the [InFlight] limit or
 // the endpoint's publish window is full. If the endpoint is down, it fails
 // immediately with [ErrEndpointDown]. A handler that returns that error, or one from a failing
-// destination, is snoozed instead of retried. Errors have type [*PublishError].
+// destination, is snoozed instead of retried. All of its work then runs again, which
+// [Publisher.PublishWith] avoids. Errors have type [*PublishError].
 //
 // A transport that has lost its broker may wait for the reconnect. With a journal, a handler whose source
 // drops messages when it is full, as MQTT and ZeroMQ can, does not wait: once the connection has been down
 // for a second, Publish with the handler's context fails at once with ErrEndpointDown. A call that was already
 // waiting fails with a transient [core.Fault], and its message may still be sent.
-// After the reconnect, the messages of those handlers run again before new ones, unless the host restarts first,
-// or there are over 2,000. With keys and handlers that take seconds, the limit is about 1,000.
+// After the reconnect, the host tries to run the messages of those handlers before new ones. Only [KeepOrder]
+// guarantees their order.
 //
 // If v is a []byte or core.Message, do not modify its bytes until Publish returns.
 func (p *Publisher[T]) Publish(ctx context.Context, v T, opts ...SendOption) (Receipt, error) {

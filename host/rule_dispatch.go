@@ -113,7 +113,7 @@ const (
 // unsettled. A retry with one attempt left is a probe only if no other message is ready,
 // unless it must keep its turn because of key order or a broker's fixed ack timeout.
 //
-// As in a pause, some sources drop new messages while the circuit is open. See
+// Some sources drop new messages while the circuit is open. See
 // [SubscriptionHealth.DropsOverflow].
 //
 // Anything that leads to a retry counts as a failure: an error, a panic, an

@@ -25,8 +25,9 @@ type pauseState struct {
 // back to the journal, which ends their snooze. Pause may be called at any time from
 // any goroutine, even before Run.
 //
-// Some sources, such as MQTT and ZeroMQ, drop new messages once their queue is full, so
-// a pause can lose messages. See [SubscriptionHealth.DropsOverflow].
+// Some sources, such as MQTT, drop new messages once their queue is full. The host keeps reading
+// those, and stores their messages in the journal. If it cannot, a pause can lose messages. See
+// [SubscriptionHealth.Spools].
 //
 // A host with a paused subscription is still ready, but does not shut down on its
 // own because messages may be unread. At shutdown, waiting messages that would

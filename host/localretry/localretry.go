@@ -39,6 +39,8 @@ import (
 // A store may also group the entries by [Entry].Awaits, so that the host need not read them during
 // an outage. It then reports each group in [Stats].Waits, and leaves its entries out of NextDue and
 // of ordinary claims. A store that ignores Awaits gets these entries back every 30 seconds.
+//
+// Messages that wait only for a worker form such a group too. They are due at once.
 type Store interface {
 	// WriteLocal applies a batch atomically and durably. A batch that only removes or releases
 	// entries need not survive a power failure, unless it removes the last entry of an OrderKey.

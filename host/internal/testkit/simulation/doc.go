@@ -144,10 +144,11 @@
 // # Gateways that call Publish
 //
 // Some seeds make another run, in which a gateway's handler calls Publish and returns its error. It has no KeepOrder,
-// and mixes quick and slow calls. The source has Mosquitto's real limits, and the outage outlasts them.
+// and mixes quick and slow calls. The source has Mosquitto's real limits, and the outage outlasts them. Slow calls and
+// surges make messages wait in the spool.
 //
 // The checks of a gateway apply, except for the limits of 2 and 10 seconds, because messages also wait for workers.
-// After a reconnect, one replica must run its stored messages before new ones, as the doc comment of Publish says.
+// After a reconnect, one replica must run its stored messages before new ones, unless a restart or a second outage intervenes.
 // A publish may also repeat if its call failed while the plugin had the message.
 //
 // Select these runs with -run Simulation/publish. Their fixed scenarios are in publishScenarios.
