@@ -162,7 +162,7 @@ type Publishing struct {
 	HeaderOrder bool  // headers with different names keep their order
 	// Drops means that a confirmed message can be discarded when a consumer falls behind,
 	// as when a broker's queue overflows. If a transport's description sets it, it applies
-	// to every destination.
+	// to every destination, and each subscription needs a journal unless it is lossy.
 	Drops bool
 	// Compresses means that the broker limits a message's size after compression or another encoding.
 	// A message above MaxBytes is then passed to the transport, which may still refuse it.

@@ -57,6 +57,23 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	return b
 }
 
+// recordSubscriptions adds the endpoint's subscriptions to the journal, and returns all that the journal has
+// for it. It does nothing unless the transport prunes subscriptions.
+func (a *attachedEndpoint) recordSubscriptions(ctx context.Context) (recorded []*transportpb.Queue) {
+	if !a.spec.GetPrunesSubscriptions() || len(a.subs) == 0 {
+		return nil
+	}
+	all, err := a.run.durable.Sources().AddSubscribed(ctx, new(a.broker()))
+	if err != nil && ctx.Err() == nil {
+		a.log.Warn("could not update the journal's list of subscriptions, so former ones may stay at the broker",
+			"error", err, "fix", "restart the service once the journal works")
+	}
+	for _, source := range all {
+		recorded = append(recorded, &transportpb.Queue{Name: source.Subscription, Group: source.Group})
+	}
+	return recorded
+}
+
 // describeSource takes a description of the endpoint, and adds the subscription's details to it.
 func (s *servedSubscription) describeSource(source stored.Source) stored.Source {
 	source.Subscription, source.Address, source.GroupUnknown = s.config.name, s.ownAddress().Name, s.group == nil

@@ -31,7 +31,7 @@ func (r *run) start(ctx context.Context) error {
 	r.build()
 	r.durable.Sources().BeforeConnect(ctx)
 	for _, a := range r.endpoints {
-		a.supervisor.Start()
+		a.supervisor.Start(a.recordSubscriptions(ctx))
 	}
 	refused = r.awaitOpen(ctx)
 	if ctx.Err() != nil || len(refused) > 0 {

@@ -230,6 +230,9 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		s.discardConn(ctx, conn)
 		return nil, f
 	}
+	if p, ok := conn.(SubscriptionPruner); ok && d.spec.PrunesSubscriptions {
+		s.prune(p, r.GetRecordedSubscriptions())
+	}
 	s.mu.Lock()
 	closed = s.closed
 	if !closed {
@@ -249,6 +252,14 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 		Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds, AbortsPublishes: aborts,
 		FindsSchemas: findsSchemas, FindsSources: findsSources, QueueStore: s.queueStore(conn),
 	}, nil
+}
+
+func (s *server) prune(p SubscriptionPruner, recorded []*transportpb.Queue) {
+	var all []Queue
+	for _, q := range recorded {
+		all = append(all, Queue{Name: q.GetName(), Group: q.GetGroup()})
+	}
+	_ = guard.Transport(s.log, "PruneSubscriptions", func() { p.PruneSubscriptions(all) }) // ignore a panic, which the guard has logged
 }
 
 func (s *server) addresses(conn Conn) []string {

@@ -67,6 +67,8 @@ func (d *description) toProto() *transportpb.DescribeResponse {
 		Tools:              d.spec.Tools.toProto(),
 		ListsQueues:        d.spec.ListsQueues,
 		ChangesQueues:      d.spec.ListsQueues && d.spec.ChangesQueues,
+
+		PrunesSubscriptions: d.spec.PrunesSubscriptions,
 	}
 	if d.spec.NeverRestart {
 		m.Restart = transportpb.RestartMode_RESTART_MODE_NEVER
@@ -83,6 +85,10 @@ func (d *description) checkConn(conn Conn) *core.Fault {
 	if _, ok := conn.(LinkReporter); d.spec.LinkStates && !ok {
 		return contractFault("Connect", "link_states", "is declared, but the Conn does not implement LinkReporter",
 			"implement ReportLink or leave Spec.LinkStates false")
+	}
+	if _, ok := conn.(SubscriptionPruner); d.spec.PrunesSubscriptions && !ok {
+		return contractFault("Connect", "prunes_subscriptions", "is declared, but the Conn does not implement SubscriptionPruner",
+			"implement PruneSubscriptions or leave Spec.PrunesSubscriptions false")
 	}
 	return nil
 }

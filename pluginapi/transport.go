@@ -127,6 +127,19 @@ type Resumer interface {
 	ReportResume(keep func(resume []byte))
 }
 
+// SubscriptionPruner is a [Conn] whose broker keeps a client's subscriptions between connections, even
+// those that the service has since edited or removed. Declare it with Spec.PrunesSubscriptions.
+//
+// PruneSubscriptions is called once, after Connect and before Subscribe, and must not block. It gets
+// what any replica of the service has subscribed to on this endpoint, including the current
+// registrations. The list is empty without a built-in journal, or if the endpoint has no registrations.
+//
+// Remove the former subscriptions only after the broker has confirmed all current ones, or messages are
+// lost in between. Remove only this client's, because another replica may still use its own.
+type SubscriptionPruner interface {
+	PruneSubscriptions(recorded []Queue)
+}
+
 // Addresser is a [Conn] that listens for connections. Addresses returns the
 // addresses that peers dial, with the actual ports, such as
 // "tcp://127.0.0.1:40913". It is called once, after Connect. The limit is 64
@@ -170,6 +183,8 @@ type Spec struct {
 	Requests   bool // Conn is a Requester
 	Seeks      bool // Subscription is a Seeker
 	LinkStates bool // Conn is a LinkReporter
+
+	PrunesSubscriptions bool // Conn is a SubscriptionPruner
 
 	// Lingers says that Conn.Close waits for receivers to read confirmed publishes. After a
 	// confirmed publish, Close then gets the rest of the shutdown timeout, or 20 s without

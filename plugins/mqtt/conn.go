@@ -29,6 +29,7 @@ type conn struct {
 	mu          sync.Mutex
 	connections map[string]*connection
 	closed      bool
+	recorded    []session.Filter // the filters that the sessions may have; nil once they are pruned
 }
 
 // connection is one MQTT session. Subscriptions choose it by name.
@@ -41,7 +42,8 @@ type connection struct {
 type route struct {
 	*session.Route
 	reader  reader
-	members int // the number of subscriptions; guarded by conn.mu
+	members int  // the number of subscriptions; guarded by conn.mu
+	granted bool // the broker has confirmed the filter; guarded by conn.mu
 }
 
 func (o *connection) route(r *reader) *route {
@@ -63,7 +65,8 @@ func (c *conn) all() []*connection {
 	return all
 }
 
-// Subscribe waits until the broker has granted the subscription.
+// Subscribe waits until the broker has granted the subscription. The endpoint's last one also waits until
+// the former filters are gone, so that a service that is ready gets each new message once.
 func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (pluginapi.Subscription, error) {
 	doing := "subscribe to " + shown(g.Name)
 	r, found := readRegistration(&g)
@@ -83,6 +86,7 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 		c.leave(rt)
 		return nil, err
 	}
+	c.prune(ctx, rt)
 	return &subscription{Receiver: receiver, conn: c, connection: o, route: rt, reader: r, qos: int(qos)}, nil
 }
 

@@ -78,7 +78,9 @@ func (c *conn) open(ctx context.Context, name string, readers []reader) (*connec
 	config := c.endpoint.session(name)
 	config.State = c.links.add(name)
 	config.Intake.Resident = &c.resident
-	o := &connection{Session: session.New(config), routes: make(map[string]*route)}
+	o := &connection{routes: make(map[string]*route)}
+	config.Intake.IsReply = func(topic string) bool { return topic == replyTopic(o.ResponseInformation(), c.endpoint.id) }
+	o.Session = session.New(config)
 	for i := range readers {
 		o.route(&readers[i])
 	}
@@ -108,6 +110,7 @@ func (e *endpoint) session(name string) session.Config {
 		Intake: intake.Config{
 			Log: e.log, Lost: e.lost, ReceiveMaximum: s.ReceiveMaximum, OrderedAcks: s.OrderedAcks,
 			QoS0Messages: s.QoS0Queue, QoS0Bytes: s.QoS0QueueBytes, AcceptsLoss: e.acceptsLoss(),
+			KeepsUnmatched: e.persistent() && len(e.readers) == 0,
 		},
 		Outbox: outbox.Config{
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,

@@ -49,6 +49,11 @@
 // have acked it. An endpoint cannot subscribe to the same name twice. A subscription ends
 // permanently if the broker rejects its filter or lacks a feature that it needs.
 //
+// The journal records each filter before the plugin subscribes to it. Once the broker has granted all current
+// filters, each connection unsubscribes the recorded ones that it does not read. A message that the broker
+// receives between those steps can arrive twice. An endpoint without subscriptions unsubscribes nothing, and in
+// a persistent session it acks only replies.
+//
 // If a message's expiry passes while it waits in the plugin, it is logged and acked without being
 // handled.
 //

@@ -41,7 +41,12 @@ func (e *endpoint) cleanStart() bool {
 	if chosen := e.settings.CleanStart; chosen != nil {
 		return *chosen
 	}
-	return !e.needsSession
+	return !e.needsSession && !e.namesSession()
+}
+
+// namesSession reports whether the settings have both a client id and an expiry.
+func (e *endpoint) namesSession() bool {
+	return e.settings.ClientID != "" && e.settings.SessionExpiry > 0
 }
 
 // acceptsLoss reports whether the user has set clean_start to true.
@@ -49,7 +54,7 @@ func (e *endpoint) acceptsLoss() bool { return e.settings.CleanStart != nil && *
 
 // persistent reports whether the settings ask for a session that survives restarts.
 func (e *endpoint) persistent() bool {
-	return !e.cleanStart() && e.settings.ClientID != "" && e.settings.SessionExpiry > 0
+	return !e.cleanStart() && e.namesSession()
 }
 
 // clientID returns the id of a named connection, or of the main one for "".

@@ -16,7 +16,7 @@ import (
 
 // The lines that fix a missing session. The plugin cannot tell a service file from a Go program, so each has both forms.
 const (
-	clientIDLine      = `    client_id: my-service-1 # choose one that no other client uses; in Go, ClientID: "my-service-1"`
+	clientIDLine      = `    client_id: %s # no other service or replica may use it; in Go, ClientID: %[1]q`
 	sessionExpiryLine = `    session_expiry: 24h # the longest outage to survive; in Go, SessionExpiry: core.Duration(24 * time.Hour)`
 	cleanStartLine    = `    clean_start: true # in Go, CleanStart: new(true)`
 )
@@ -74,7 +74,7 @@ func (e *endpoint) checkSession() []pluginapi.Finding {
 		f.Message += ". Each replica of a group needs its own client_id, and must return with the same one after a restart"
 	}
 	if e.settings.ClientID == "" {
-		f.Fix += clientIDLine + "\n"
+		f.Fix += fmt.Sprintf(clientIDLine, e.id) + "\n" // random, so that two services cannot paste the same one
 	}
 	if e.settings.SessionExpiry == 0 {
 		f.Option = "settings.session_expiry"

@@ -6,15 +6,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/eclipse/paho.golang/packets"
+
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
 func TestSubscriptionWithAcksNeedsAPersistentSession(t *testing.T) {
 	const hour = core.Duration(time.Hour)
 	type options = []settings.SubscribeOptions
-	const neither = "client_id: my-service-1; session_expiry: 24h; clean_start: true; ClientID; SessionExpiry; CleanStart"
+	const neither = "client_id: longshore; session_expiry: 24h; clean_start: true; ClientID; SessionExpiry; CleanStart"
 	for _, tt := range []struct {
 		name    string
 		set     settings.Settings
@@ -24,7 +28,7 @@ func TestSubscriptionWithAcksNeedsAPersistentSession(t *testing.T) {
 		{"defaults", settings.Settings{}, options{{}, {}}, neither},
 		{"QoS 2 before QoS 0", settings.Settings{}, options{{QoS: new(2)}, {QoS: new(0)}}, neither},
 		{"only an id", settings.Settings{ClientID: "a"}, options{{}}, "settings.session_expiry; session_expiry: 24h"},
-		{"only an expiry", settings.Settings{SessionExpiry: hour}, options{{}}, "settings.client_id; client_id: my-service-1"},
+		{"only an expiry", settings.Settings{SessionExpiry: hour}, options{{}}, "settings.client_id; client_id: longshore"},
 		{"no clean start and no expiry", settings.Settings{ClientID: "a", CleanStart: new(false)}, options{{}}, "session_expiry: 24h"},
 		{"a group", settings.Settings{}, options{{Group: "g"}}, "Each replica; its own client_id"},
 		{"an id and an expiry", settings.Settings{ClientID: "a", SessionExpiry: hour}, options{{}}, ""},
@@ -50,23 +54,47 @@ func TestSubscriptionWithAcksNeedsAPersistentSession(t *testing.T) {
 	}
 }
 
+func TestEachServiceIsOfferedItsOwnClientID(t *testing.T) {
+	set, u := settings.Settings{URL: offlineSettings().URL}, topics(t, "a")
+	one, other := configure(t, set), configure(t, set)
+	fix := one.Inspect(u).Findings[0].Fix
+	if fix == other.Inspect(u).Findings[0].Fix {
+		t.Errorf("two services got the same fix: %s", fix)
+	}
+	if again := one.Inspect(u).Findings[0].Fix; again != fix {
+		t.Errorf("one service got two fixes, which startup would both print: %s and %s", fix, again)
+	}
+}
+
+func TestFormerFiltersStayUntilEveryConnectionHasSubscribed(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, embed(t, false).address)
+	u := usage(registration(t, "a", settings.SubscribeOptions{}), registration(t, "b", settings.SubscribeOptions{Connection: "own"}))
+	d := opened(t, persistent(settingsFor(p.URL(), clientID)), u)
+	d.conn.(pluginapi.SubscriptionPruner).PruneSubscriptions([]pluginapi.Queue{{Name: "a"}, {Name: "b"}, {Name: "in#valid"}})
+	for i, want := range []int{0, 2} { // each connection unsubscribes the other's filter
+		d.subscribe(u.Registrations[i])
+		if got := p.Count(proxy.ToServer, int(packets.UNSUBSCRIBE)); got != want {
+			t.Errorf("got %d UNSUBSCRIBE packets after subscription %d, want %d", got, i+1, want)
+		}
+	}
+}
+
 func TestRestartResumesTheSessionByDefault(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name       string
-		qos        int
 		cleanStart *bool
 		want       string // the first message after the restart
 	}{
-		{"defaults", 1, nil, "while down"},
-		{"a clean start", 1, new(true), "retained"},
-		{"QoS 0 needs no session", 0, nil, "retained"},
+		{"defaults", nil, "while down"},
+		{"a clean start", new(true), "retained"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			url := "mqtt://" + embed(t, false).address
 			set := settings.Settings{URL: settings.URL(url), ClientID: clientID, SessionExpiry: core.Duration(time.Hour), CleanStart: tt.cleanStart}
-			u := usage(registration(t, "a", settings.SubscribeOptions{QoS: &tt.qos}))
+			u := topics(t, "a")
 			first := opened(t, set, u)
 			first.subscribe(u.Registrations[0])
 			first.close()

@@ -49,9 +49,10 @@ func (t *Transport) Describe() pluginapi.Spec {
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders, Drops: true, ForwardsCarry: true,
 		},
-		Requests:          true,
-		LinkStates:        true,
-		CloudEventsPrefix: new(""),
+		Requests:            true,
+		LinkStates:          true,
+		PrunesSubscriptions: true,
+		CloudEventsPrefix:   new(""),
 		Tools: &pluginapi.Tools{
 			Identity:       []string{"client_id", "clean_start", "session_expiry", "will", "birth"},
 			Settings:       `{"clean_start": true}`,

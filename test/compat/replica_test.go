@@ -14,15 +14,15 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
-// buildRelease returns a directory with a release's CLI and PostgreSQL plugin. It needs the git history.
-func buildRelease(t *testing.T, release string) string {
+// buildRelease returns a directory with a release's CLI and one of its plugins. It needs the git history.
+func buildRelease(t *testing.T, release, transport string) string {
 	source, programs := t.TempDir(), t.TempDir()
 	archive := filepath.Join(source, "release.tar")
 	command(t, "git", "-C", "../..", "archive", "-o", archive, release)
 	command(t, "tar", "-xf", archive, "-C", source)
 	// With the compiler settings of today's programs, the dependencies come from the build cache.
 	t.Setenv("CGO_ENABLED", "0")
-	plugin := "./plugins/postgres/longshore-transport-postgres"
+	plugin := "./plugins/" + transport + "/longshore-transport-" + transport
 	command(t, "go", "build", "-C", source, "-ldflags=-s -w", "-o", programs, "./cmd/longshore", plugin)
 	return programs
 }

@@ -53,7 +53,7 @@ subscriptions:
 func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	for _, release := range earlierReleases {
 		t.Run(release.name, func(t *testing.T) {
-			programs := buildRelease(t, release.name)
+			programs := buildRelease(t, release.name, "postgres")
 			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
 			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
 		})

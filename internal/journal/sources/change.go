@@ -196,6 +196,7 @@ func (s *State) Forget(at core.Destination) error {
 		return stored.Invalid("the subscription is moving: finish or abort the move first")
 	case len(former) > 0:
 		s.Sources = slices.DeleteFunc(s.Sources, func(source *Source) bool { return slices.Contains(former, source) })
+		s.forgetSubscribed(former)
 		return nil
 	case served && at.Name == "":
 		return stored.Invalid("a running replica still uses it: deploy the service without it first, or add --subscription")

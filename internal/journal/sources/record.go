@@ -72,6 +72,8 @@ type Record struct {
 	Members map[int64]*Member `json:"members,omitempty"` // each replica's latest report, by replica ID
 	Moves   map[string]*Move  `json:"moves,omitempty"`   // the moves in progress, by endpoint
 	Ends    map[string]End    `json:"ends,omitempty"`    // the result of the latest move, by endpoint
+	// Subscribed lists what may remain in the replicas' sessions, oldest first; see [State.AddSubscribed].
+	Subscribed []stored.Source `json:"subscribed,omitempty"`
 }
 
 // Source is a source that the service reads, or once read.

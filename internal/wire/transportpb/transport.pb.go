@@ -1448,7 +1448,8 @@ type Publishing struct {
 	// Headers with different names keep their order.
 	HeaderOrder bool `protobuf:"varint,9,opt,name=header_order,json=headerOrder,proto3" json:"header_order,omitempty"`
 	// A confirmed message can be discarded when a consumer falls behind. In
-	// DescribeResponse, it applies to every destination.
+	// DescribeResponse, it applies to every destination, and each subscription needs
+	// a journal unless it is lossy.
 	Drops bool `protobuf:"varint,10,opt,name=drops,proto3" json:"drops,omitempty"`
 	// The broker limits a message's size after compression or encoding. The host then also
 	// sends messages above max_bytes, which the plugin confirms, or refuses as
@@ -1827,9 +1828,12 @@ type DescribeResponse struct {
 	// Close waits for receivers to read confirmed publishes. After a confirmed
 	// publish, its limit is the rest of the shutdown timeout, or 20 s without one.
 	// Other plugins get at most 5 s.
-	Lingers       bool `protobuf:"varint,19,opt,name=lingers,proto3" json:"lingers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lingers bool `protobuf:"varint,19,opt,name=lingers,proto3" json:"lingers,omitempty"`
+	// The broker keeps a client's subscriptions between connections, and the plugin
+	// removes the former ones. See ConnectRequest.recorded_subscriptions.
+	PrunesSubscriptions bool `protobuf:"varint,20,opt,name=prunes_subscriptions,json=prunesSubscriptions,proto3" json:"prunes_subscriptions,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -1991,6 +1995,13 @@ func (x *DescribeResponse) GetChangesQueues() bool {
 func (x *DescribeResponse) GetLingers() bool {
 	if x != nil {
 		return x.Lingers
+	}
+	return false
+}
+
+func (x *DescribeResponse) GetPrunesSubscriptions() bool {
+	if x != nil {
+		return x.PrunesSubscriptions
 	}
 	return false
 }
@@ -2946,9 +2957,13 @@ func (x *InspectResponse) GetRisks() []*Finding {
 type ConnectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Resume state from the previous generation; empty for the first.
-	Resume        []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Resume []byte `protobuf:"bytes,1,opt,name=resume,proto3" json:"resume,omitempty"`
+	// With prunes_subscriptions: what any replica of the service has subscribed to on
+	// this endpoint, including the current registrations. Empty without a built-in
+	// journal, or if the endpoint has no registrations.
+	RecordedSubscriptions []*Queue `protobuf:"bytes,2,rep,name=recorded_subscriptions,json=recordedSubscriptions,proto3" json:"recorded_subscriptions,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *ConnectRequest) Reset() {
@@ -2984,6 +2999,13 @@ func (*ConnectRequest) Descriptor() ([]byte, []int) {
 func (x *ConnectRequest) GetResume() []byte {
 	if x != nil {
 		return x.Resume
+	}
+	return nil
+}
+
+func (x *ConnectRequest) GetRecordedSubscriptions() []*Queue {
+	if x != nil {
+		return x.RecordedSubscriptions
 	}
 	return nil
 }
@@ -6556,7 +6578,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"retryAfter\x12D\n" +
 	"\vdiagnostics\x18\x05 \x03(\v2\".longshore.transport.v1.DiagnosticR\vdiagnostics\"%\n" +
 	"\x0fDescribeRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"\x97\x06\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\xca\x06\n" +
 	"\x10DescribeResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12=\n" +
@@ -6581,7 +6603,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05tools\x12!\n" +
 	"\flists_queues\x18\x11 \x01(\bR\vlistsQueues\x12%\n" +
 	"\x0echanges_queues\x18\x12 \x01(\bR\rchangesQueues\x12\x18\n" +
-	"\alingers\x18\x13 \x01(\bR\alingersB\x16\n" +
+	"\alingers\x18\x13 \x01(\bR\alingers\x121\n" +
+	"\x14prunes_subscriptions\x18\x14 \x01(\bR\x13prunesSubscriptionsB\x16\n" +
 	"\x14_cloud_events_prefix\"\xa9\x02\n" +
 	"\x05Tools\x12\x1a\n" +
 	"\bidentity\x18\x01 \x03(\tR\bidentity\x12\x18\n" +
@@ -6662,9 +6685,10 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\rregistrations\x18\x01 \x03(\v2*.longshore.transport.v1.RegistrationReportR\rregistrations\x12H\n" +
 	"\fdestinations\x18\x02 \x03(\v2$.longshore.transport.v1.TargetReportR\fdestinations\x12;\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
-	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
+	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"~\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"\x8c\x02\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\x12T\n" +
+	"\x16recorded_subscriptions\x18\x02 \x03(\v2\x1d.longshore.transport.v1.QueueR\x15recordedSubscriptions\"\x8c\x02\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
@@ -7154,96 +7178,97 @@ var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
 	35,  // 28: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
 	30,  // 29: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
 	30,  // 30: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
-	40,  // 31: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
-	41,  // 32: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
-	43,  // 33: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
-	44,  // 34: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
-	45,  // 35: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
-	46,  // 36: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
-	31,  // 37: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
-	12,  // 38: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
-	42,  // 39: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
-	13,  // 40: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
-	48,  // 41: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
-	50,  // 42: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
-	52,  // 43: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
-	53,  // 44: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
-	56,  // 45: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
-	57,  // 46: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
-	58,  // 47: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
-	59,  // 48: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
-	54,  // 49: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
-	55,  // 50: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
-	20,  // 51: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
-	18,  // 52: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
-	23,  // 53: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
-	49,  // 54: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
-	14,  // 55: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
-	23,  // 56: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
-	51,  // 57: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
-	23,  // 58: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
-	23,  // 59: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
-	23,  // 60: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
-	23,  // 61: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
-	18,  // 62: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
-	11,  // 63: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
-	60,  // 64: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
-	15,  // 65: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
-	23,  // 66: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
-	62,  // 67: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
-	60,  // 68: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
-	19,  // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	32,  // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
-	31,  // 71: longshore.transport.v1.FindDestinationRequest.source:type_name -> longshore.transport.v1.Registration
-	23,  // 72: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
-	30,  // 73: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
-	30,  // 74: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
-	23,  // 75: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
-	19,  // 76: longshore.transport.v1.QueuedMessage.message:type_name -> longshore.transport.v1.Message
-	16,  // 77: longshore.transport.v1.QueuedMessage.state:type_name -> longshore.transport.v1.QueuedState
-	70,  // 78: longshore.transport.v1.ListQueuesResponse.queues:type_name -> longshore.transport.v1.Queue
-	70,  // 79: longshore.transport.v1.ListQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
-	16,  // 80: longshore.transport.v1.ListQueuedRequest.state:type_name -> longshore.transport.v1.QueuedState
-	71,  // 81: longshore.transport.v1.ListQueuedResponse.messages:type_name -> longshore.transport.v1.QueuedMessage
-	70,  // 82: longshore.transport.v1.ChangeQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
-	17,  // 83: longshore.transport.v1.ChangeQueuedRequest.action:type_name -> longshore.transport.v1.QueuedAction
-	83,  // 84: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	85,  // 85: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	24,  // 86: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	28,  // 87: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	33,  // 88: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	37,  // 89: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	39,  // 90: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	61,  // 91: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	64,  // 92: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	66,  // 93: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	68,  // 94: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
-	72,  // 95: longshore.transport.v1.TransportService.ListQueues:input_type -> longshore.transport.v1.ListQueuesRequest
-	74,  // 96: longshore.transport.v1.TransportService.ListQueued:input_type -> longshore.transport.v1.ListQueuedRequest
-	76,  // 97: longshore.transport.v1.TransportService.ChangeQueued:input_type -> longshore.transport.v1.ChangeQueuedRequest
-	78,  // 98: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
-	80,  // 99: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	82,  // 100: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	25,  // 101: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	29,  // 102: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	36,  // 103: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	38,  // 104: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	47,  // 105: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	63,  // 106: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	65,  // 107: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	67,  // 108: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	69,  // 109: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
-	73,  // 110: longshore.transport.v1.TransportService.ListQueues:output_type -> longshore.transport.v1.ListQueuesResponse
-	75,  // 111: longshore.transport.v1.TransportService.ListQueued:output_type -> longshore.transport.v1.ListQueuedResponse
-	77,  // 112: longshore.transport.v1.TransportService.ChangeQueued:output_type -> longshore.transport.v1.ChangeQueuedResponse
-	79,  // 113: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
-	81,  // 114: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	84,  // 115: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	101, // [101:116] is the sub-list for method output_type
-	86,  // [86:101] is the sub-list for method input_type
-	86,  // [86:86] is the sub-list for extension type_name
-	86,  // [86:86] is the sub-list for extension extendee
-	0,   // [0:86] is the sub-list for field type_name
+	70,  // 31: longshore.transport.v1.ConnectRequest.recorded_subscriptions:type_name -> longshore.transport.v1.Queue
+	40,  // 32: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
+	41,  // 33: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
+	43,  // 34: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
+	44,  // 35: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
+	45,  // 36: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
+	46,  // 37: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
+	31,  // 38: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
+	12,  // 39: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
+	42,  // 40: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
+	13,  // 41: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
+	48,  // 42: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
+	50,  // 43: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
+	52,  // 44: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
+	53,  // 45: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
+	56,  // 46: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
+	57,  // 47: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
+	58,  // 48: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
+	59,  // 49: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
+	54,  // 50: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
+	55,  // 51: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
+	20,  // 52: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
+	18,  // 53: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
+	23,  // 54: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
+	49,  // 55: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
+	14,  // 56: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
+	23,  // 57: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
+	51,  // 58: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
+	23,  // 59: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 60: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 61: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 62: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
+	18,  // 63: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
+	11,  // 64: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
+	60,  // 65: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
+	15,  // 66: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
+	23,  // 67: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
+	62,  // 68: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
+	60,  // 69: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
+	19,  // 70: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
+	32,  // 71: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
+	31,  // 72: longshore.transport.v1.FindDestinationRequest.source:type_name -> longshore.transport.v1.Registration
+	23,  // 73: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
+	30,  // 74: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
+	30,  // 75: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
+	23,  // 76: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
+	19,  // 77: longshore.transport.v1.QueuedMessage.message:type_name -> longshore.transport.v1.Message
+	16,  // 78: longshore.transport.v1.QueuedMessage.state:type_name -> longshore.transport.v1.QueuedState
+	70,  // 79: longshore.transport.v1.ListQueuesResponse.queues:type_name -> longshore.transport.v1.Queue
+	70,  // 80: longshore.transport.v1.ListQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
+	16,  // 81: longshore.transport.v1.ListQueuedRequest.state:type_name -> longshore.transport.v1.QueuedState
+	71,  // 82: longshore.transport.v1.ListQueuedResponse.messages:type_name -> longshore.transport.v1.QueuedMessage
+	70,  // 83: longshore.transport.v1.ChangeQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
+	17,  // 84: longshore.transport.v1.ChangeQueuedRequest.action:type_name -> longshore.transport.v1.QueuedAction
+	83,  // 85: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	85,  // 86: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	24,  // 87: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	28,  // 88: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	33,  // 89: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	37,  // 90: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	39,  // 91: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	61,  // 92: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	64,  // 93: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	66,  // 94: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	68,  // 95: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
+	72,  // 96: longshore.transport.v1.TransportService.ListQueues:input_type -> longshore.transport.v1.ListQueuesRequest
+	74,  // 97: longshore.transport.v1.TransportService.ListQueued:input_type -> longshore.transport.v1.ListQueuedRequest
+	76,  // 98: longshore.transport.v1.TransportService.ChangeQueued:input_type -> longshore.transport.v1.ChangeQueuedRequest
+	78,  // 99: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	80,  // 100: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	82,  // 101: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	25,  // 102: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	29,  // 103: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	36,  // 104: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	38,  // 105: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	47,  // 106: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	63,  // 107: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	65,  // 108: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	67,  // 109: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	69,  // 110: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
+	73,  // 111: longshore.transport.v1.TransportService.ListQueues:output_type -> longshore.transport.v1.ListQueuesResponse
+	75,  // 112: longshore.transport.v1.TransportService.ListQueued:output_type -> longshore.transport.v1.ListQueuedResponse
+	77,  // 113: longshore.transport.v1.TransportService.ChangeQueued:output_type -> longshore.transport.v1.ChangeQueuedResponse
+	79,  // 114: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	81,  // 115: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	84,  // 116: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	102, // [102:117] is the sub-list for method output_type
+	87,  // [87:102] is the sub-list for method input_type
+	87,  // [87:87] is the sub-list for extension type_name
+	87,  // [87:87] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }

@@ -27,9 +27,9 @@ type Settings struct {
 	// broker can override it. Default 60s.
 	KeepAlive *core.Duration `json:"keep_alive,omitempty" default:"60s" doc:"Idle time before a ping, in whole seconds; 0s disables pings."`
 	// CleanStart discards the broker's session at each startup. That loses unacked messages, and those
-	// sent while the service was down. The default is false if the endpoint has a QoS 1 or 2
-	// subscription, and true otherwise.
-	CleanStart *bool `json:"clean_start,omitempty" doc:"Discard the session and its messages at each startup. Defaults to false if the endpoint subscribes at QoS 1 or 2, and to true otherwise."`
+	// sent while the service was down. The default is false if ClientID and SessionExpiry are both
+	// set, and true otherwise.
+	CleanStart *bool `json:"clean_start,omitempty" doc:"Discard the session and its messages at each startup. Defaults to false if client_id and session_expiry are both set, and to true otherwise."`
 	// SessionExpiry is how long the broker keeps a disconnected session, in whole seconds.
 	SessionExpiry core.Duration `json:"session_expiry,omitempty" default:"0s" min:"0s" doc:"How long the broker keeps a disconnected session, in whole seconds. Required to subscribe at QoS 1 or 2, unless clean_start is true."`
 	// MaxPacketSize limits packets in both directions. The broker silently drops larger
@@ -38,8 +38,9 @@ type Settings struct {
 	// ReceiveMaximum limits the unacked QoS 1 and 2 messages per connection. Default 1000.
 	//
 	// A lower value spreads a group's work more evenly. Once an endpoint has queued 4 MiB,
-	// further messages wait in files under TMPDIR, or in memory if that fails.
-	ReceiveMaximum int `json:"receive_maximum,omitempty" default:"1000" min:"1" max:"65535" doc:"Limit on unacked QoS 1 and 2 messages per connection."`
+	// further messages wait in files under TMPDIR, or in memory if that fails. Never set it above the
+	// broker's queue limit, or the broker can drop packets when the session resumes.
+	ReceiveMaximum int `json:"receive_maximum,omitempty" default:"1000" min:"1" max:"65535" doc:"Limit on unacked QoS 1 and 2 messages per connection. Never set it above the broker's queue limit."`
 	// PublishWindow limits the unconfirmed QoS 1 and 2 publishes per connection. The
 	// broker can lower it. Default 1024.
 	PublishWindow int `json:"publish_window,omitempty" default:"1024" min:"1" max:"65279" doc:"Limit on unconfirmed QoS 1 and 2 publishes per connection."`

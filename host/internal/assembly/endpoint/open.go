@@ -74,7 +74,7 @@ func (s *Supervisor) connect(ctx context.Context, g *Generation) error {
 	s.mu.Lock()
 	resume := s.resumeState
 	s.mu.Unlock()
-	r, err := g.Link().Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
+	r, err := g.Link().Connect(ctx, &transportpb.ConnectRequest{Resume: resume, RecordedSubscriptions: s.recorded})
 	if err != nil {
 		return err
 	}

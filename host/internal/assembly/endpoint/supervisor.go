@@ -78,6 +78,7 @@ type Supervisor struct {
 	window *publish.Window
 	subs   []*Subscription
 
+	recorded       []*transportpb.Queue // the argument of Start
 	opened         chan error
 	stop           context.CancelFunc // ends the restarts
 	cancelExitWait context.CancelFunc // ends the wait for the last plugin to exit
@@ -133,8 +134,10 @@ func (s *Supervisor) endsWithOutput() bool { return s.o.Stdio && !s.o.Restart.Op
 // Window returns the endpoint's publish window.
 func (s *Supervisor) Window() *publish.Window { return s.window }
 
-// Start opens the endpoint in the background, and restarts its plugin until Close.
-func (s *Supervisor) Start() {
+// Start opens the endpoint in the background, and restarts its plugin until Close. Each plugin gets the
+// subscriptions that the journal has recorded for the endpoint.
+func (s *Supervisor) Start(recorded []*transportpb.Queue) {
+	s.recorded = recorded
 	ctx, stop := context.WithCancel(context.Background())
 	exitWait, cancelExitWait := context.WithCancel(context.Background())
 	s.stop, s.cancelExitWait = stop, cancelExitWait

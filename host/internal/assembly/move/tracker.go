@@ -28,12 +28,16 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // reportTimeout is short, because startup and shutdown wait for a report.
 const reportTimeout = 2 * time.Second
+
+// subscribedTimeout is longer than reportTimeout, because a failed call is not repeated before the next startup.
+const subscribedTimeout = 10 * time.Second
 
 // Options configure a Tracker.
 type Options struct {
@@ -98,6 +102,21 @@ func (t *Tracker) BeforeConnect(ctx context.Context) {
 	for _, e := range t.endpoints {
 		e.missed(s.Record, 0) // ignore the result: this first call only saves the record
 	}
+}
+
+// AddSubscribed records the subscriptions that an endpoint is about to open, and returns all that the service
+// has opened there. See [sources.State.AddSubscribed].
+func (t *Tracker) AddSubscribed(ctx context.Context, b *queue.Broker) (all []stored.Source, err error) {
+	if t == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, subscribedTimeout)
+	defer cancel()
+	_, err = sources.Update(ctx, t.o.Store, func(s *sources.State) error {
+		all = s.AddSubscribed(&b.Source, b.Subscriptions)
+		return nil
+	})
+	return all, err
 }
 
 // BeforeJoin remembers the endpoints' sources, which the first heartbeat compares with any finished move.

@@ -65,10 +65,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 	in.serial++
 	it.serial = in.serial
 	if len(routes) == 0 {
-		in.warnings.count(unmatched, p.Topic)
-		if e != nil {
-			in.ack(e) // ack the unmatched message, or it would keep its receive-maximum slot forever
-		}
+		in.skip(p.Topic, e)
 	}
 	for _, rt := range routes {
 		if p.Duplicate {
@@ -80,6 +77,24 @@ func (in *Intake) accept(l Link, a arrival) error {
 		in.backlog.full.Store(true)
 	}
 	return nil
+}
+
+// skip handles a message that matches no route. e is nil for QoS 0.
+func (in *Intake) skip(topic string, e *entry) {
+	switch {
+	case in.c.IsReply != nil && in.c.IsReply(topic): // a late reply to an earlier process, which nobody waits for
+	case in.c.KeepsUnmatched:
+		in.warnings.count(foreign, topic)
+		if e != nil {
+			e.released = true
+		}
+		return
+	default:
+		in.warnings.count(unmatched, topic)
+	}
+	if e != nil {
+		in.ack(e) // otherwise the message would keep its receive-maximum slot forever
+	}
 }
 
 // Pubrel completes a QoS 2 exchange.

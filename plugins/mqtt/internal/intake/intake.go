@@ -47,6 +47,10 @@ type Config struct {
 	// AcceptsLoss means that the user has chosen to lose the messages that are unread at shutdown. They
 	// are logged, but not added to Lost, which would fail the shutdown.
 	AcceptsLoss bool
+	// KeepsUnmatched leaves messages without a route unacked, because they are for another user of the session.
+	KeepsUnmatched bool
+	// IsReply reports whether a topic is the session's reply topic. It may be nil.
+	IsReply func(topic string) bool
 	// QoS0Messages and QoS0Bytes limit the queued messages that need no ack.
 	QoS0Messages int
 	QoS0Bytes    int64

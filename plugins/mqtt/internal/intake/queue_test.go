@@ -225,7 +225,17 @@ func TestUnknownSubscriptionIdentifierFallsBackToTopic(t *testing.T) {
 	rc.mustAck(list...)
 	want(t, "acks", len(b.takeAcks()), 3)
 	want(t, "counted", b.in.Counters().Strays, uint64(1))
-	want(t, "lines", len(b.log.Lines("through a stale subscription")), 1)
+	want(t, "lines", len(b.log.Lines("through a former filter")), 1)
+}
+
+// Some brokers send one packet for all matching filters.
+func TestPacketForAFormerAndACurrentFilterAlsoReachesTheReplacement(t *testing.T) {
+	b := newFixture(t)
+	kept, replacement := b.open("a/b", 1), b.open("a/+", 1)
+	b.up(intake.Session{Present: true})
+	b.send(q1(1, "a/b", "x", "a/#", "a/b"))
+	want(t, "deliveries of the kept filter", texts(kept.all()), []string{"a/b x"})
+	want(t, "deliveries of the replacement", texts(replacement.all()), []string{"a/b x"})
 }
 
 func TestReceiveWaits(t *testing.T) {

@@ -129,18 +129,22 @@ func (rt *Route) next() *Receiver {
 	return rc
 }
 
-// match finds a message's routes by subscription identifier, or by topic if it has no known identifier. A stale
-// subscription that an earlier process left in the session may deliver the messages of its replacement.
+// match finds a message's routes by subscription identifier. A message that came through a former filter has an
+// unknown identifier, and goes to every route that matches its topic, as one of them may replace that filter.
 func (in *Intake) match(name string, identifiers []uint32) []*Route {
 	routes := in.matched[:0]
+	isFormer := false
 	for _, id := range identifiers {
-		if rt := in.byID[id]; rt != nil && !slices.Contains(routes, rt) {
+		switch rt := in.byID[id]; {
+		case rt == nil:
+			isFormer = true
+		case !slices.Contains(routes, rt):
 			routes = append(routes, rt)
 		}
 	}
-	if len(routes) == 0 {
-		routes = in.byTopic.Match(routes, []byte(name))
-		if len(routes) > 0 && len(identifiers) > 0 {
+	if identified := len(routes); isFormer || identified == 0 {
+		routes = in.byTopic.Match(routes[:0], []byte(name))
+		if isFormer && len(routes) > identified {
 			in.warnings.count(stray, name)
 		}
 	}

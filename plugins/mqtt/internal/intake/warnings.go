@@ -20,15 +20,20 @@ const (
 	dropped event = iota
 	unmatched
 	stray
+	foreign
 	expired
 	notSpilled
 	events
 )
 
+// formerFix is for a filter that the journal has not recorded. Subscribing to it again records it.
+const formerFix = "if this outlasts the backlog, run the service once with that filter and a journal, and then remove the filter again"
+
 var eventText = [events]string{
 	dropped:    "the QoS 0 queue is full, so messages are dropped; add workers, or raise qos0_queue and qos0_queue_bytes",
-	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start: true to remove the stale subscription",
-	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start: true to remove it",
+	unmatched:  "messages of a former filter match no subscription and are dropped; " + formerFix,
+	stray:      "messages arrive through a former filter and may be duplicated; " + formerFix,
+	foreign:    "the session has messages, but this endpoint has no subscriptions, so it does not ack them; give it a client_id of its own",
 	expired:    "messages expired while queued and were not delivered",
 	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check " + osfile.TempDirVariable + ", or lower receive_maximum",
 }
@@ -99,7 +104,7 @@ func (w *warnings) summarize() {
 		w.add(slog.LevelWarn, "messages were lost, and the broker will not redeliver them", "dropped", e[dropped].total, "unread", w.unread)
 	}
 	if e[unmatched].total+e[stray].total+e[expired].total > 0 {
-		w.add(slog.LevelInfo, "messages expired or came from stale subscriptions",
+		w.add(slog.LevelInfo, "messages expired or came through former filters",
 			"left_over", e[unmatched].total, "strays", e[stray].total, "expired", e[expired].total)
 	}
 }

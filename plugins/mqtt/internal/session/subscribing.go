@@ -68,8 +68,9 @@ type sub struct {
 
 // request is a SUBSCRIBE or UNSUBSCRIBE that the broker has not answered.
 type request struct {
-	sub          *sub   // nil for an UNSUBSCRIBE
-	unsubscribed func() // may be nil
+	sub          *sub    // nil for an UNSUBSCRIBE
+	unsubscribed func()  // may be nil
+	former       *former // set for the UNSUBSCRIBE of a former filter
 }
 
 // subscriptions keeps filters subscribed across lost sessions and transient refusals.
@@ -81,6 +82,8 @@ type subscriptions struct {
 	link   link // the current link; nil while disconnected
 	limits client.Limits
 	subs   []*sub
+	former []*former          // the filters that are still to be unsubscribed
+	pruned chan struct{}      // closed when no former filter is left; nil unless Prune has work to do
 	asks   map[uint16]request // by packet identifier
 	next   uint16
 	timer  *time.Timer
@@ -198,7 +201,11 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 			u.again, u.retries = time.Time{}, 0
 		}
 	}
+	for _, f := range s.former {
+		f.asked = false
+	}
 	s.ask()
+	s.askFormer()
 	s.report()
 	s.mu.Unlock()
 }
@@ -235,6 +242,7 @@ func (s *subscriptions) end(why *core.Fault) {
 	for _, u := range s.subs {
 		s.answer(u, off, why)
 	}
+	s.askFormer()
 	s.mu.Unlock()
 	s.timers.Wait()
 }
@@ -330,6 +338,8 @@ func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 	}
 	delete(s.asks, a.ID)
 	switch {
+	case r.former != nil:
+		s.formerAnswered(r.former, a.Codes[0])
 	case u == nil || u.stage != asked || u.id != a.ID: // the filter was unsubscribed while the SUBACK was pending
 	case a.Codes[0] >= packet.CodeError:
 		s.refused(u, refusal(&u.filter, a.Codes[0], a.Reason))
@@ -337,6 +347,7 @@ func (s *subscriptions) acked(typ byte, a *packet.Suback) error {
 		s.granted(u, a.Codes[0])
 	}
 	s.ask()
+	s.askFormer()
 	s.mu.Unlock()
 	if r.unsubscribed != nil {
 		r.unsubscribed()
