@@ -61,8 +61,8 @@ func Workers(n int) Rule {
 // header. Messages without a key are unordered.
 //
 // Also pass [KeepOrder] or [AllowReordering], to say whether newer messages of a key may overtake one
-// that waits for a retry. Startup refuses a key with neither, except with [HandleBatch], [HandleReply],
-// [RetryTo] or [Lossy], where they overtake it.
+// that waits for a retry. Startup refuses a key with neither, except with [HandleReply], [RetryTo] or
+// [Lossy], where they overtake it. [HandleBatch] can only use AllowReordering.
 func ByKey() Rule {
 	return Rule{"ByKey", caller(), func(s *ruleSet) *problem {
 		s.keyFunc, s.keyHeader = nil, headerPartitionKey

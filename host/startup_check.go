@@ -176,6 +176,9 @@ func (s *servedSubscription) checkPolicy(profiles []core.Capabilities, known []F
 		f.Places = locationStrings(s.config.location)
 		return []Finding{f}
 	}
+	if refused := s.journalFindings(); refused != nil {
+		return refused // a journal changes the routes, so other findings about them would mislead
+	}
 	retry := s.retryRoute
 	if !retry.Local && !s.rules().redirectsRetries() && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Address != "" }) {
 		retry = fate.Route{} // Inspect reported an address for copies, but the opened subscription has none

@@ -21,6 +21,7 @@ const addJournalHint = "add a journal (journal.Open and WithJournal, or journal:
 // The lines that fix a refusal. The longshore command translates each for service files.
 const (
 	journalLine    = `host.WithJournal(j), // in host.New, with j from journal.Open: keeps retries and dead letters`
+	sharedLine     = `host.WithJournal(j), // in host.New, with j from pgjournal.Open: each replica sees the others' retries`
 	deadLetterLine = `host.DeadLetterTo(endpoint.To("dead-letters")), // on the handler: publishes them; set MaxAttempts to retry first`
 	localLine      = `host.LocalRetries(), // on the handler: keeps the message unacked until its retry`
 	lossyLine      = `host.Lossy(), // on the handler: accepts the loss`
@@ -31,6 +32,22 @@ const (
 // chooseLine returns a fix that offers the given lines.
 func chooseLine(lines ...string) string {
 	return "add one of these lines:\n    " + strings.Join(lines, "\n    ")
+}
+
+// replicasNote follows a fix that could lead replicas to a journal each, where they cannot keep a key's order.
+const replicasNote = "\n  replicas must share a PostgreSQL journal:\n    " + sharedLine
+
+// journalFindings refuses a source that drops its overflow, unless there is a journal or the subscription
+// is lossy. Failed messages could wait neither at such a source nor in a topic of its broker.
+func (s *servedSubscription) journalFindings() []Finding {
+	if !s.policy.Lossless || s.declared.Journal || !s.endpoint.spec.GetPublishing().GetDrops() {
+		return nil
+	}
+	f := s.newFinding()
+	f.Option, f.Places = "WithJournal", locationStrings(s.config.location)
+	f.Message = "is missing, and this broker drops messages that wait, so a failure or an outage would lose them"
+	f.Fix = chooseLine(journalLine, lossyLine) + replicasNote
+	return []Finding{f}
 }
 
 // lossFindings refuses a subscription whose rules would lose failed messages. A lossy one gets
@@ -52,10 +69,10 @@ func (s *servedSubscription) lossFindings(profiles []core.Capabilities) (found [
 		f.Option = option
 		f.Message = fmt.Sprintf("a failed message would be acked and then wait up to %v in memory, so a crash would lose it", longest)
 		f.Fix = chooseLine(journalLine, localLine, lossyLine)
-		// Redirected retries contradict LocalRetries, and unacked messages could make the source drop new ones.
-		if s.rules().redirectsRetries() || s.declared.DropsOverflow {
+		if s.rules().redirectsRetries() { // that contradicts LocalRetries
 			f.Fix = chooseLine(journalLine, lossyLine)
 		}
+		f.Fix += replicasNote
 		found = append(found, f)
 	}
 	return found
@@ -69,10 +86,10 @@ func (s *servedSubscription) deadLetterRefusal() *probe.Refusal {
 	}
 	fix := chooseLine(journalLine, lossyLine)
 	// Offer a topic on the same endpoint only if it keeps messages that nobody reads yet.
-	if to := s.endpoint.spec.GetPublishing(); convert.ToPublishing(to).Retains == core.RetainTransport && !to.GetDrops() {
+	if convert.ToPublishing(s.endpoint.spec.GetPublishing()).Retains == core.RetainTransport {
 		fix = chooseLine(journalLine, deadLetterLine, lossyLine)
 	}
-	return &probe.Refusal{Message: "there is no place for dead letters, so failed messages would be discarded", Fix: fix}
+	return &probe.Refusal{Message: "there is no place for dead letters, so failed messages would be discarded", Fix: fix + replicasNote}
 }
 
 func hasDeadLetterQueue(profiles []core.Capabilities) bool {
@@ -113,12 +130,18 @@ func (s *servedSubscription) longestDelay() (option string, longest time.Duratio
 func (s *servedSubscription) reorderingFindings() []Finding {
 	rules, kind := s.rules(), s.config.handler.funcName
 	chosen := rules.keepOrder || rules.allowReordering || rules.lossy
-	if !rules.keyed() || chosen || rules.redirectsRetries() || kind == "HandleBatch" || kind == "HandleReply" {
+	if !rules.keyed() || chosen || rules.redirectsRetries() || kind == "HandleReply" {
 		return nil
 	}
 	f := s.newFinding()
 	f.Option, f.Message = rules.keyRule(), "newer messages would overtake one that is retried, so a key could end on an old value"
 	f.Fix, f.Places = chooseLine(keepOrderLine, reorderLine), locationStrings(s.locationOf(f.Option))
+	switch {
+	case kind == "HandleBatch": // KeepOrder refuses batches
+		f.Fix = "handle single messages with KeepOrder, or add this line:\n    " + reorderLine
+	case !s.journal().IsShared():
+		f.Fix += replicasNote
+	}
 	return []Finding{f}
 }
 

@@ -25,12 +25,18 @@ func paste(file, line string) string {
 }
 
 // wantRefusal checks that a file is refused with lines for the given fields, and that each line fixes it.
+// The refusal must end with a journal for replicas.
 func wantRefusal(t *testing.T, file, problem string, fields ...string) {
 	t.Helper()
 	r := run(t, service(t, file), "")
 	_, offer, refused := strings.Cut(r.err, problem)
 	if r.status != 3 || !refused {
 		t.Fatalf("got status %d, want 3 and %q:\n%s", r.status, problem, r.err)
+	}
+	offer, forReplicas, _ := strings.Cut(offer, "replicas must share a PostgreSQL journal:\n")
+	shared := offeredLine.FindStringSubmatch(forReplicas)
+	if shared == nil || !strings.HasPrefix(shared[1], "journal: {postgres: ") {
+		t.Errorf("got no journal for replicas:\n%s", r.err)
 	}
 	var got []string
 	for _, m := range offeredLine.FindAllStringSubmatch(offer, -1) {
@@ -64,13 +70,16 @@ func TestShortestServiceFileIsRefusedWithLinesThatFixIt(t *testing.T) {
 		if transport == "pipe" || transport == "sqs" {
 			continue
 		}
-		fields := []string{"journal", "dead_letter", "lossy"}
+		problem, fields := "there is no place for dead letters", []string{"journal", "dead_letter", "lossy"}
+		if transport == "mqtt" {
+			problem = "this broker drops messages that wait"
+		}
 		if transport == "mqtt" || transport == "zmq" { // their topics keep nothing for a later reader
 			fields = []string{"journal", "lossy"}
 		}
 		for _, s := range transportSetups[transport] {
 			t.Run(transport+"/"+s.label, func(t *testing.T) {
-				wantRefusal(t, s.shortestFile(transport), "there is no place for dead letters", fields...)
+				wantRefusal(t, s.shortestFile(transport), problem, fields...)
 			})
 		}
 	}
@@ -78,11 +87,23 @@ func TestShortestServiceFileIsRefusedWithLinesThatFixIt(t *testing.T) {
 
 func TestBackoffThatWouldAckEarlyIsRefusedWithLinesThatFixIt(t *testing.T) {
 	t.Parallel()
-	file := transportSetup{settings: mqttPersistent}.shortestFile("mqtt") + `    max_attempts: 3
+	file := transportSetups["kafka"][0].shortestFile("kafka") + `    max_attempts: 3
+    retry_to: {to: in, name: again}
     backoff: {first: 1s, max: 5s}
     dead_letter: {to: in, name: dead}
 `
 	wantRefusal(t, file, "would be acked and then wait up to 5s in memory", "journal", "lossy")
+}
+
+func TestMQTTFilterWithoutAJournalGetsOneRefusalWhoseLineForReplicasWorks(t *testing.T) {
+	t.Parallel()
+	file := transportSetup{settings: mqttPersistent, suffix: "/+", options: "{filter: true}"}.shortestFile("mqtt")
+	r := run(t, service(t, file), "")
+	lines := offeredLine.FindAllStringSubmatch(r.err, -1)
+	if strings.Count(r.err, "subscription orders/+") != 1 || len(lines) != 3 {
+		t.Fatalf("want only the journal's refusal, with three lines:\n%s", r.err)
+	}
+	expect(t, 0, "", "explain", service(t, paste(file, lines[2][1])))
 }
 
 func TestKeyWithoutKeepOrderIsRefusedWithLinesThatFixIt(t *testing.T) {

@@ -59,7 +59,6 @@ type Case struct {
 	Spent   bool // this is the last attempt: MaxElapsed has passed, or the error is never retried
 	Journal bool // a journal is configured
 	Full    bool // the host's memory for copies that wait for their delay is full
-	Crowded bool // another unacked message could make the source drop new ones
 }
 
 // Act is what a step does.

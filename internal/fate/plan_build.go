@@ -236,9 +236,6 @@ func (pl *planner) retryAfter(wait time.Duration) {
 		pl.publish(TargetRetry, 0, c.Held)
 	case wait < to.Caps.MaxDelay:
 		pl.publish(TargetRetry, wait, c.Held)
-	case keepsUnacked && c.Crowded: // waiting would lose new messages, and an early ack would risk this one
-		pl.logDelayIgnored()
-		pl.publish(TargetRetry, 0, c.Held)
 	case c.Full, keepsUnacked:
 		if age, ok := pl.waitBeforePublish(wait); ok {
 			pl.publish(TargetRetry, 0, age)

@@ -64,7 +64,7 @@ type instance struct {
 func (s *suite) testGroup(t *testing.T, plan groupPlan, broker server) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	for i := range 1 + (*faultRounds+len(plan.faults)-1)/len(plan.faults) {
-		m := []mode{viaBroker, {Name: "no-journal", NoJournal: true}, local}[i%3]
+		m := s.allowed([]mode{viaBroker, {Name: "no-journal", NoJournal: true}, local}[i%3])
 		config := service{Mode: m, Workload: retried, MaxAttempts: groupAttempts, Victim: core.PartySourcePlugin}
 		t.Run(fmt.Sprintf("%s-%d-%s", plan.name, i, m.Name), func(t *testing.T) {
 			s.runRound(t, config, func(r *round) { (&group{r, plan, broker}).run(random) })

@@ -56,6 +56,7 @@ func (s *suite) testKills(t *testing.T) {
 	rounds := max(minRounds, (s.kills+killsPerRound-1)/killsPerRound)
 	for i := range rounds {
 		p := pairings[i%len(pairings)]
+		p.mode = s.allowed(p.mode)
 		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
 		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
 			r.killUnderLoad((s.kills+i)/rounds, s.firstPoint(i))

@@ -69,6 +69,19 @@ func (m mode) needsRouteRules() bool { return !m.Local && !m.NoJournal }
 // storesLocally reports whether retries wait in the journal, which then counts the attempts.
 func (m mode) storesLocally() bool { return m.Local && !m.NoJournal }
 
+// allowed returns m, or its counterpart with a journal if startup refuses the transport without one.
+func (s *suite) allowed(m mode) mode {
+	switch {
+	case s.transport != "MQTT" || !m.NoJournal:
+		return m
+	case m.Ordered:
+		return ordered
+	case m.Local:
+		return local
+	}
+	return viaBroker
+}
+
 // service is the configuration of the child process.
 type service struct {
 	Source     source

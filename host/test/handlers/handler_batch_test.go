@@ -130,7 +130,7 @@ func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 				}
 				return nil
 			}, host.OnPanic(host.AsDrop), host.DeadLetterTo(rig.Dest("in", "dead")), host.DefaultContentType("text/csv"), host.Workers(2),
-			host.ByKeyFunc(func(m core.Message) string {
+			host.AllowReordering(), host.ByKeyFunc(func(m core.Message) string {
 				if strings.HasPrefix(string(m.Payload), "key") {
 					panic("no key")
 				}
@@ -220,7 +220,7 @@ func TestBatchKeepsGatheringUnderARateLimit(t *testing.T) {
 		"automatic window": {rules: []host.Rule{limit}, wait: 5 * time.Second, size: 50},
 		"shared limit":     {rules: []host.Rule{host.SharedRateLimit("mail", 10, 1)}, wait: 5 * time.Second, size: 50},
 		"several workers":  {rules: []host.Rule{limit, host.Workers(4)}, wait: 5 * time.Second, size: 50},
-		"one key":          {rules: []host.Rule{limit, host.Workers(2), oneKey}, wait: 5 * time.Second, size: 50},
+		"one key":          {rules: []host.Rule{limit, host.Workers(2), oneKey, host.AllowReordering()}, wait: 5 * time.Second, size: 50},
 		"short wait":       {rules: []host.Rule{limit}, wait: 950 * time.Millisecond, size: 10},
 		"small window":     {rules: []host.Rule{limit}, window: 20, wait: time.Hour, size: 20},
 	} {

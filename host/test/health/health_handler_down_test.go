@@ -77,7 +77,7 @@ func TestOutageWithoutAJournalNeverCountsTowardTheSnoozeLimit(t *testing.T) {
 		var up atomic.Bool
 		r := rig.NewLocalWithoutJournal(t, hosttest.Session())
 		dropOverflow(r)
-		r.Start(downUntil(&up), host.MaxAttempts(1))
+		r.Start(downUntil(&up), host.MaxAttempts(1), host.Lossy())
 		r.Send("a")
 		r.After(25 * time.Minute)
 		up.Store(true)
@@ -126,10 +126,14 @@ func TestOnlyItsOwnTypeWaitsForAHandlerThatCannotStart(t *testing.T) {
 			rig.WithAndWithoutJournal(t, source, func(t *testing.T, r *rig.Local) {
 				var up atomic.Bool
 				var orders atomic.Int32
+				rules := []host.Rule{host.TypeHeader("type"), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead"))}
 				if name == "MQTT" {
 					dropOverflow(r)
+					if r.Store == nil { // startup refuses any other subscription
+						rules = append(rules, host.Lossy())
+					}
 				}
-				router := host.HandleTypes(r.Declare(), host.TypeHeader("type"), host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", "dead")))
+				router := host.HandleTypes(r.Declare(), rules...)
 				host.On(router, "mail", downUntil(&up))
 				host.On(router, "order", func(context.Context, *rig.RawMessage) error {
 					orders.Add(1)

@@ -67,7 +67,7 @@ func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 			target.Publishing.Drops = c.target
 			q.Targets = func(pluginapi.Target) *pluginapi.TargetReport { return &target }
 			q.Publishing.Drops = c.described
-			s := rig.NewServiceWithoutJournal() // so that retries are copies
+			s := rig.NewLossyService() // so that retries are copies
 			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			tables, err := s.Explain(t.Context())

@@ -401,7 +401,7 @@ func TestMessageOfADroppingSourceGoesBackToItsQueueDuringAnOutageWithoutAJournal
 		f := newForwarder(t, false)
 		f.Source = hosttest.Lease()
 		f.Source.Counts, f.Source.MaxDeliveries = core.CountNative, 4
-		f.Service = rig.NewServiceWithoutJournal(host.WithDefaults(host.MaxAttempts(2), publishDeadLetters))
+		f.Service = rig.NewServiceWithoutJournal(host.WithDefaults(host.Lossy(), host.MaxAttempts(2), publishDeadLetters))
 		source := f.Broker.Plugin(f.Source)
 		source.InProcess = dropping{source.InProcess}
 		out := rig.AttachMemory(f.Host, "out", f.out, settings.Settings{})

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -209,6 +208,29 @@ func TestStartupWithoutAJournalRefusesRulesThatLoseMessages(t *testing.T) {
 	}
 }
 
+func TestSourceThatDropsItsOverflowNeedsAJournalOrLossy(t *testing.T) {
+	dead, limit := host.DeadLetterTo(core.Destination{Name: "dead"}), host.MaxAttempts(3)
+	for name, tt := range map[string]struct {
+		options []host.Option
+		rules   []host.Rule
+		want    []string
+	}{
+		"no rules":      {want: []string{"WithJournal"}},
+		"dead letters":  {rules: []host.Rule{dead, limit}, want: []string{"WithJournal"}},
+		"local retries": {rules: []host.Rule{dead, limit, host.LocalRetries()}, want: []string{"WithJournal"}},
+		"lossy":         {rules: []host.Rule{host.Lossy()}},
+		"a journal":     {options: []host.Option{host.WithJournal(rig.OpenSQLite(t))}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := &shortest{host: host.New(append(tt.options, hosttest.Logger(t))...)}
+			host.Handle(rig.Attach(s.host, "in", mqttQueues()).Subscription("orders"), failOrReject, tt.rules...)
+			if got := s.refusedOptions(t); !slices.Equal(got, tt.want) {
+				t.Errorf("startup refuses %v, want %v", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestStartupRefusesAKeyWithoutAChoiceOfOrder(t *testing.T) {
 	with := func(rules ...host.Rule) func(*host.Subscription) {
 		return func(s *host.Subscription) { host.Handle(s, failOrReject, rules...) }
@@ -226,6 +248,9 @@ func TestStartupRefusesAKeyWithoutAChoiceOfOrder(t *testing.T) {
 		"Lossy":           {with(byKey, host.Lossy()), nil},
 		"batches": {func(s *host.Subscription) {
 			host.HandleBatch(s, 2, time.Second, func(context.Context, []*host.Message[int]) []error { return nil }, byKey)
+		}, []string{"ByKey"}},
+		"batches with AllowReordering": {func(s *host.Subscription) {
+			host.HandleBatch(s, 2, time.Second, func(context.Context, []*host.Message[int]) []error { return nil }, byKey, host.AllowReordering())
 		}, nil},
 		"replies": {func(s *host.Subscription) {
 			host.HandleReply(s, func(context.Context, *host.Message[int]) (int, error) { return 0, nil }, byKey)
@@ -259,42 +284,6 @@ func TestRequestedDelayWithoutAJournalKeepsTheMessageUnacked(t *testing.T) {
 		}
 		if early := copies[0].PublishedAt.Sub(verdicts[0].At); early > 0 {
 			t.Errorf("the message was acked %v before its copy was published", early)
-		}
-	})
-}
-
-func TestRequestedDelaysWithoutAJournalDoNotBlockASourceThatDropsItsOverflow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const messages = 2000 // more than a window holds
-		var delayed, handled atomic.Int64
-		q, s := mqttQueues(), rig.NewServiceWithoutJournal()
-		in := rig.Attach(s.Host, "in", q)
-		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
-			if m.Attempt() == 1 {
-				delayed.Add(1)
-				return host.RetryAfter(time.Minute, nil)
-			}
-			handled.Add(1)
-			return nil
-		}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
-		s.Serve(t)
-		for range messages {
-			q.Put("orders", "order")
-		}
-		time.Sleep(time.Second)
-		if got := delayed.Load(); got != messages {
-			t.Errorf("read %d of %d messages during the delay", got, messages)
-		}
-		if got := handled.Load(); got != messages-256 {
-			t.Errorf("retried %d messages at once, want all but 256", got)
-		}
-		if got := len(s.Log.Lines("level=WARN", "L-DELAY", "message_id=")); got != 10 {
-			t.Errorf("warned about %d single messages, want the rate limit's 10", got)
-		}
-		time.Sleep(2 * time.Minute)
-		s.ShutDown(t)
-		if got := handled.Load(); got != messages {
-			t.Errorf("handled %d of %d messages", got, messages)
 		}
 	})
 }

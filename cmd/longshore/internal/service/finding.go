@@ -137,8 +137,9 @@ var yamlNames = map[string]string{
 	"set Plugin.Stdio to &host.Stdio{}": "set stdio: true",
 
 	// The lines that a refusal offers.
-	"host.WithJournal(j), // in host.New, with j from journal.Open": "journal: {path: " + ownJournal + "} # at the top level",
-	`host.DeadLetterTo(endpoint.To("dead-letters")),`:               "dead_letter: {to: " + ownEndpoint + ", name: dead-letters}",
+	"host.WithJournal(j), // in host.New, with j from journal.Open":   "journal: {path: " + ownJournal + "} # at the top level",
+	"host.WithJournal(j), // in host.New, with j from pgjournal.Open": `journal: {postgres: "postgres://HOST/DATABASE", service: NAME} # at the top level`,
+	`host.DeadLetterTo(endpoint.To("dead-letters")),`:                 "dead_letter: {to: " + ownEndpoint + ", name: dead-letters}",
 	"host.LocalRetries(),":    "retry: local",
 	"host.Lossy(),":           "lossy: true",
 	"host.KeepOrder(),":       "keep_order: true",

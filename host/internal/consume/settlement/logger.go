@@ -181,9 +181,6 @@ func describe(code fate.LogCode, c *decision, r *run) (string, []any) {
 	case fate.LogCrash:
 		return "message crashes the host, going to the dead letter", []any{"dead_letter", c.Dead.To.String(), "error", h.Err}
 	case fate.LogDelay:
-		if c.Crowded {
-			return "retry is not delayed, because the source would drop new messages meanwhile", []any{"delay", c.Outcome.After, "fix", "add a journal"}
-		}
 		return "this transport cannot delay the retry that long", []any{"delay", c.Outcome.After, "then", nextAction(r.cursor)}
 	case fate.LogNack:
 		return "requeue failed", []any{"error", errtext.Fault(r.fault)}

@@ -168,7 +168,7 @@ func (p planner) describeCase() {
 	}
 	// fate.BuildPlan knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
-	d.Held, d.Floor, d.Full, d.Crowded = 0, 0, false, false
+	d.Held, d.Floor, d.Full = 0, 0, false
 	if !p.fromPlugin() {
 		d.Retry = fate.Route{} // the message came from the journal, so a retry is a requeue there
 	}
@@ -181,20 +181,6 @@ func (p planner) describeCase() {
 	if d.fate.Action == fate.Retry {
 		d.Floor = p.e.history.minDelay(&p.Delivery, &d.Case)
 	}
-}
-
-// isCrowded reports whether a source would stop delivering if many more messages stayed unacked.
-func (p planner) isCrowded() bool {
-	const maxWaiting = 256 // a quarter of MQTT's default receive_maximum, which a connection's subscriptions share
-	p.e.Lock.Lock()
-	defer p.e.Lock.Unlock()
-	waiting := 0
-	for _, s := range p.e.active {
-		if s.waiter.detached {
-			waiting++
-		}
-	}
-	return waiting >= maxWaiting || p.caps.Ack == core.AckCumulative
 }
 
 // chooseSteps calls fate.BuildPlan. It calls it again after computing a copy's destination, or if a delayed
@@ -211,10 +197,6 @@ func (p planner) chooseSteps() {
 			d.Retry.State = fate.RouteRefused
 		}
 		d.profile = nil
-		fate.BuildPlan(policy, &d.Case, &d.plan)
-	}
-	if e.o.DropsOverflow && !d.Journal && d.has(fate.ActHold) && p.isCrowded() {
-		d.Crowded = true
 		fate.BuildPlan(policy, &d.Case, &d.plan)
 	}
 	if d.has(fate.ActPublishLater) && !e.o.Copies.HasStore() {
