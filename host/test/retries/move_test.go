@@ -116,7 +116,7 @@ func TestMoveStoresMessagesWhateverHoldsUpTheirHandler(t *testing.T) {
 			host.HandleBatch(s, 1000, time.Minute, func(context.Context, []*rig.RawMessage) []error {
 				g.handled.Add(1)
 				return nil
-			}, host.ByKey())
+			}, host.ByKey(), host.AllowReordering())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

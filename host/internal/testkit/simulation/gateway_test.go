@@ -268,7 +268,7 @@ func (p *gatewayProcess) declare() {
 	remote := p.host.Endpoint("uplink", host.Plugin{InProcess: gatewayPlugin{g.profile(), p.connectUplink}, Optional: true}, nil)
 	rules := []host.Rule{host.Workers(g.Workers), host.MaxAttempts(g.Attempts)}
 	if g.NoJournal {
-		rules = append(rules, host.LocalRetries(), host.DeadLetterTo(local.To(deadQueue)))
+		rules = append(rules, host.Lossy(), host.LocalRetries(), host.DeadLetterTo(local.To(deadQueue)))
 	}
 	if g.KeepOrder {
 		rules = append(rules, host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder())
