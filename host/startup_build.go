@@ -107,7 +107,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o.Config = dispatch.Config{
 		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
 		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(),
-		KeepOrder: rules.keepOrder,
+		KeepOrder: rules.keepOrder, EndpointSubscriptions: len(s.endpoint.subs),
 	}
 	o.Rate = rules.highestRate()
 	if rules.inbox != nil && rules.keepOrder {

@@ -279,6 +279,26 @@ func TestPauseStoresWhatTheSourceWouldDrop(t *testing.T) {
 	}
 }
 
+// An MQTT broker limits the unacked messages of a whole connection.
+func TestManyPausedSubscriptionsLeaveRoomAtTheirSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, names := newSensors(t), []string{"a", "b", "c", "d", "e"}
+		service := rig.NewService(t, host.WithJournal(s.journal))
+		in := rig.Attach(service.Host, "in", s.queues)
+		for _, name := range names {
+			subscription := in.Subscription(name)
+			host.Handle(subscription, rig.Acks)
+			subscription.Pause()
+			s.queues.Put(name, slices.Repeat([]string{"x"}, 200)...)
+		}
+		service.Serve(t)
+		time.Sleep(time.Second)
+		if n := s.stored(); n != 1000 {
+			t.Errorf("the journal has %d messages, want all 1,000", n)
+		}
+	})
+}
+
 func TestNewMessagesFollowTheStoredOnesAfterARestart(t *testing.T) {
 	for name, tt := range orderings {
 		t.Run(name, func(t *testing.T) {

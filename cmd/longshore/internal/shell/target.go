@@ -78,6 +78,9 @@ func (t Target) resolve(e config.Endpoint, d *transportpb.DescribeResponse) (set
 	if err := probe.Anonymize(tools, settings, t.Timeout); err != nil {
 		return nil, nil, err
 	}
+	if t.choosesIdentity(tools) { // the defaults for an anonymous tool, such as a clean start, could harm that client
+		maps.DeleteFunc(settings, func(name string, _ any) bool { return slices.Contains(tools.GetIdentity(), name) })
+	}
 	if tools.GetLocalFile() && t.Mode != Send {
 		settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
 	}
@@ -127,6 +130,11 @@ func (t Target) subscribes() bool { return t.Mode == Watch || t.Mode == Consume 
 // choosesGroup reports whether the user chose a consumer group in place of a temporary one.
 func (t Target) choosesGroup(tools *transportpb.Tools) bool {
 	return slices.ContainsFunc(tools.GetGroups(), func(name string) bool { return t.Options[name] != nil || t.Settings[name] != nil })
+}
+
+// choosesIdentity reports whether the command line has a setting such as a client ID.
+func (t Target) choosesIdentity(tools *transportpb.Tools) bool {
+	return slices.ContainsFunc(tools.GetIdentity(), func(name string) bool { return t.Settings[name] != nil })
 }
 
 // serviceReads reports whether the service subscribes on the endpoint.

@@ -90,7 +90,7 @@ subscriptions:
 		refusal   string
 	}{
 		{endpoint: "mqtt", mode: Send, want: values{"url": "u", "clean_start": true, "connect_timeout": "1s"}},
-		{endpoint: "mqtt", mode: Send, set: values{"client_id": "b"}, want: values{"url": "u", "clean_start": true, "connect_timeout": "1s", "client_id": "b"}},
+		{endpoint: "mqtt", mode: Send, set: values{"client_id": "b"}, want: values{"url": "u", "connect_timeout": "1s", "client_id": "b"}},
 		{endpoint: "pulsar", mode: Send, want: values{"connect_timeout": "1s"}},
 		{endpoint: "file", mode: Send, want: values{"path": "p"}},
 		{endpoint: "pull", mode: Send, want: values{"pattern": "queue", "connect": []any{"tcp://127.0.0.1:1"}}},

@@ -47,6 +47,8 @@ type Config struct {
 	KeyHeader string
 	// KeepOrder makes a delivery own its key until it is settled, through snoozes and retries.
 	KeepOrder bool
+	// EndpointSubscriptions is how many subscriptions the endpoint has, including this one.
+	EndpointSubscriptions int
 
 	// Pace, if set, is called before each delivery, without the lock. It returns 0 to allow the
 	// delivery, or how long to wait before calling it again.

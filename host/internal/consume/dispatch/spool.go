@@ -87,7 +87,7 @@ func (d *Dispatcher) watchPile() {
 	}
 	queued := d.queue.arrived.len() + d.queue.backlog
 	atMost := frame.Credit{Messages: uint64(queued), Bytes: d.executor.Source.UsedBytes()}
-	if queued > 0 && d.fillsPart(atMost, 4) {
+	if queued > 0 && d.isPile(atMost) {
 		d.checkPileAt(time.Now())
 	}
 }
@@ -116,7 +116,7 @@ func (d *Dispatcher) checkPile() {
 	now := time.Now()
 	switch {
 	case len(waiting) == 0:
-	case !d.fillsPart(size, 4):
+	case !d.isPile(size):
 		d.checkPileAt(now.Add(spoolAge))
 	default:
 		slices.SortFunc(waiting, stream.ByArrival)
@@ -132,7 +132,7 @@ func (d *Dispatcher) checkPile() {
 func (d *Dispatcher) storePile(waiting []*stream.Item) {
 	var size frame.Credit
 	for _, item := range waiting {
-		if d.fillsPart(size, 2) {
+		if 2*size.Messages >= uint64(d.auto.Max) || 2*size.Bytes >= d.auto.Bytes {
 			break
 		}
 		item.Rescued = true
@@ -141,9 +141,11 @@ func (d *Dispatcher) storePile(waiting []*stream.Item) {
 	d.startRescues()
 }
 
-// fillsPart reports whether size is at least one nth of the window, in messages or in bytes.
-func (d *Dispatcher) fillsPart(size frame.Credit, n uint64) bool {
-	return n*size.Messages >= uint64(d.auto.Max) || n*size.Bytes >= d.auto.Bytes
+// isPile reports whether size is a quarter of the window. A broker's limit may apply to all of an endpoint's
+// subscriptions together, so what they keep waiting must not add up to more than half of a window.
+func (d *Dispatcher) isPile(size frame.Credit) bool {
+	part := max(4, 2*uint64(d.c.EndpointSubscriptions))
+	return part*size.Messages >= uint64(d.auto.Max) || 4*size.Bytes >= d.auto.Bytes
 }
 
 // isSpooled reports whether the job comes from the spool, and has not run since.

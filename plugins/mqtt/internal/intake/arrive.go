@@ -242,7 +242,8 @@ func (in *Intake) enqueue(rt *Route, it item, e *entry) {
 			it.resident = true
 			in.c.Resident.Add(it.packetMemory())
 		}
-	case rc == nil && rt.opened:
+	case rc == nil && rt.opened: // not added to Config.Lost, because any shutdown has such a moment before its disconnect
+		in.warnings.count(closed, it.topic())
 		return
 	default:
 		if rc == nil && b.volatile >= maxUnopened {

@@ -89,7 +89,7 @@ func TestStoppedReceiversQueueGoesToTheOthers(t *testing.T) {
 	x.Close()
 }
 
-// After its last receiver stops, a route keeps QoS 1 messages and drops QoS 0 messages.
+// After its last receiver stops, a route keeps QoS 1 messages and drops and counts QoS 0 messages.
 func TestQoS0AfterTheLastReceiverStops(t *testing.T) {
 	b := newFixture(t)
 	rc := b.open("a", 1)
@@ -100,7 +100,7 @@ func TestQoS0AfterTheLastReceiverStops(t *testing.T) {
 	rc.Close()
 	want(t, "unread", b.in.Counters().Unread, uint64(1))
 	want(t, "deliveries", texts(b.open("a", 1).all()), []string{"a 1", "a 2"})
-	want(t, "lines", len(b.log.Lines("WARN")), 0)
+	want(t, "lines", len(b.log.Lines("their subscription is closed")), 1)
 }
 
 func TestStalledReceiverLosesItsTurn(t *testing.T) {

@@ -21,6 +21,7 @@ const (
 	unmatched
 	stray
 	foreign
+	closed
 	expired
 	notSpilled
 	events
@@ -34,6 +35,7 @@ var eventText = [events]string{
 	unmatched:  "messages of a former filter match no subscription and are dropped; " + formerFix,
 	stray:      "messages arrive through a former filter and may be duplicated; " + formerFix,
 	foreign:    "the session has messages, but this endpoint has no subscriptions, so it does not ack them; give it a client_id of its own",
+	closed:     "QoS 0 messages arrive while their subscription is closed, and are dropped",
 	expired:    "messages expired while queued and were not delivered",
 	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check " + osfile.TempDirVariable + ", or lower receive_maximum",
 }
@@ -100,8 +102,9 @@ func (w *warnings) takeLost(withUnread bool) int {
 
 func (w *warnings) summarize() {
 	e := &w.events
-	if e[dropped].total+w.unread > 0 {
-		w.add(slog.LevelWarn, "messages were lost, and the broker will not redeliver them", "dropped", e[dropped].total, "unread", w.unread)
+	if e[dropped].total+e[closed].total+w.unread > 0 {
+		w.add(slog.LevelWarn, "messages were lost, and the broker will not redeliver them",
+			"dropped", e[dropped].total+e[closed].total, "unread", w.unread)
 	}
 	if e[unmatched].total+e[stray].total+e[expired].total > 0 {
 		w.add(slog.LevelInfo, "messages expired or came through former filters",
