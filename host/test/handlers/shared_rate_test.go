@@ -96,14 +96,13 @@ func TestShutdownWithoutTheDatabaseHandlesWhatWouldBeLost(t *testing.T) {
 		j := memjournal.New().Open("a", down.Failing(memjournal.CallTakeTokens, rig.ErrStuck))
 		q, s := rig.NewQueues(), rig.NewService(t, host.WithJournal(j))
 		q.Source = core.Capabilities{}
-		var delivered atomic.Int64
-		q.Delivered = func(core.Message) { delivered.Add(1) }
-		handled := countBacklog(q, rig.Attach(s.Host, "in", q), "receipts", host.SharedRateLimit("mail", 10, 1), host.Workers(8))
+		// At this rate, all messages fit in the half of the shutdown timeout in which handlers run.
+		handled := countBacklog(q, rig.Attach(s.Host, "in", q), "receipts", host.SharedRateLimit("mail", 20, 1), host.Workers(8))
 		s.Serve(t)
 		down.Store(true)
 		time.Sleep(time.Minute)
 		s.ShutDown(t)
-		expectBetween(t, "after the shutdown", handled.Load(), max(delivered.Load(), 8), delivered.Load())
+		expectBetween(t, "after the shutdown", handled.Load(), 100, 100)
 	})
 }
 
