@@ -75,7 +75,8 @@
 //
 // A queue message is confirmed when the operating system has all its bytes. A fan-out message is
 // confirmed when it is queued or dropped for each subscriber. A reply is confirmed when it is
-// queued, and refused if the queue is full.
+// queued, and refused if the queue is full. If a DEALER with a fixed identity disconnects, later
+// replies are kept in memory for it. They are counted as lost unless it reconnects within peer_wait.
 //
 // At shutdown, a queue or fan-out sender waits until its peers have read everything. Over TCP, it can
 // only tell that the peer's kernel has the bytes.

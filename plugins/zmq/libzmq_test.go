@@ -10,12 +10,15 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/interop/libzmq"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -114,6 +117,45 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 }
 
 func TestServiceWithLibzmqPeers(t *testing.T) { testWithPeers(t, libzmqFactory{}) }
+
+func TestDealerWithAFixedIdentityGetsItsRepliesAfterItsLinkDrops(t *testing.T) {
+	const requests = 30
+	s := &service{Service: servicetest.New(t), t: t}
+	in := s.attach("in", binds(settings.PatternRPC, anyPort))
+	dropped := make(chan struct{})
+	var runs atomic.Int32
+	host.HandleReply(in.Subscription("ask"), func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
+		runs.Add(1)
+		<-dropped
+		return m.Value, nil
+	}, host.Workers(requests))
+	s.Start()
+	link := tcpproxy.Start(t, strings.TrimPrefix(s.address(in), "tcp://"), tcpproxy.Chunks)
+	python := libzmq.Start(t)
+	dealer := python.Open("DEALER", libzmq.Options{Connect: []string{"tcp://" + link.Address()}, Identity: []byte("till-1")})
+	for i := range requests {
+		dealer.Send("ask", "", strconv.Itoa(i))
+	}
+	s.Eventually("all requests run", func() bool { return runs.Load() == requests })
+	link.Refuse()
+	link.Cut()
+	s.Eventually("the disconnect is seen", func() bool { return len(s.Log.Lines("endpoint=in", "peer disconnected")) > 0 })
+	close(dropped)
+
+	other := python.Open("DEALER", libzmq.Options{Connect: []string{s.address(in)}})
+	other.Send("ask", "", "other")
+	other.Receive(1)
+
+	link.SetRefusing(false)
+	answered := make(map[string]bool)
+	for _, frames := range dealer.Receive(requests) {
+		answered[string(frames[2])] = true
+	}
+	s.Stop()
+	if len(answered) != requests || runs.Load() != requests+1 {
+		t.Errorf("got %d answers from %d runs, want %d from %d", len(answered), runs.Load(), requests, requests+1)
+	}
+}
 
 // libzmqFactory opens each libzmq socket in a separate process.
 type libzmqFactory struct{}

@@ -55,7 +55,8 @@ type Settings struct {
 	// still sent. Default 64 MiB.
 	SendQueueBytes int64 `json:"send_queue_bytes,omitempty" default:"67108864" min:"1" doc:"Maximum bytes queued per peer."`
 	// SendTotalBytes limits the bytes queued for all fan-out subscribers. At the limit,
-	// the slowest subscriber's queued messages are dropped. Default 256 MiB.
+	// the slowest subscriber's queued messages are dropped. An rpc responder then keeps no
+	// more replies for disconnected requesters. Default 256 MiB.
 	SendTotalBytes int64 `json:"send_total_bytes,omitempty" default:"268435456" min:"1" doc:"Maximum bytes queued for all fan-out subscribers. Beyond it, the slowest loses its queue."`
 	// MaxPeers limits accepted connections, including those still in their handshake.
 	// Default 1024.
@@ -66,7 +67,7 @@ type Settings struct {
 	// applies to queue messages, requests, and fan-out messages on an endpoint that
 	// connects. Default 5 s. The maximum is 10 s, which is how long the host waits for
 	// receipts at shutdown.
-	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected. After startup, an rpc responder waits as long for requesters to reconnect before it drops their replies."`
+	PeerWait core.Duration `json:"peer_wait,omitempty" default:"5s" min:"1ms" max:"10s" doc:"How long a publish waits for a peer when none is connected. An rpc responder waits as long for a requester to reconnect before it drops its replies, from startup or from the disconnect of a DEALER with a fixed identity."`
 	// Linger is how long shutdown waits for peers to disconnect, and to send replies and messages
 	// that have no peer yet. Default 1 s. A receiver waits that long for a silent sender, and at least 200 ms.
 	//

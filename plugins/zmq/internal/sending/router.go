@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ type Router struct {
 	mu         sync.Mutex
 	peers      map[string]*peering.Peer
 	identities map[*peering.Peer]string
+	absences   map[string]*absence
 	// Until reconnectedBy, the requesters of an earlier run may still be reconnecting. seen holds those that have.
 	reconnectedBy time.Time
 	seen          map[string]bool
@@ -44,7 +46,7 @@ func NewRouter(c Config) *Router {
 	c = c.withDefaults()
 	return &Router{
 		config: c, peers: make(map[string]*peering.Peer), identities: make(map[*peering.Peer]string),
-		reconnectedBy: time.Now().Add(c.PeerWait), seen: make(map[string]bool),
+		reconnectedBy: time.Now().Add(c.PeerWait), seen: make(map[string]bool), absences: make(map[string]*absence),
 	}
 }
 
@@ -72,7 +74,7 @@ func (e *IdentityError) Error() string {
 func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	identity = bytes.Clone(p.Conn.PeerIdentity())
 	r.mu.Lock()
-	if len(identity) == 0 || p.Conn.PeerType() == zmq4.Req {
+	if !hasFixedIdentity(p) {
 		identity = append(identity[:min(len(identity), zmtp.MaxIdentity-generatedIdentityLen)], r.newIdentity()...)
 	}
 	former := r.peers[string(identity)]
@@ -84,7 +86,9 @@ func (r *Router) Attach(p *peering.Peer) (identity []byte, err error) {
 	if time.Now().Before(r.reconnectedBy) {
 		r.seen[string(identity)] = true
 	}
+	lost := r.resume(string(identity), p)
 	r.mu.Unlock()
+	r.recordLost(p.Remote, lost, peering.ErrDisconnected)
 	if former != nil {
 		former.Close(errReplaced)
 	}
@@ -107,20 +111,20 @@ func (r *Router) newIdentity() []byte {
 // Detach removes a peer and aborts its queue with cause. Its unsent replies are counted
 // as lost, because no other peer can use them.
 func (r *Router) Detach(p *peering.Peer, cause error) {
+	cause = causeOf(p, cause)
 	r.mu.Lock()
 	identity, attached := r.identities[p]
 	delete(r.identities, p)
 	if attached && r.peers[identity] == p {
-		delete(r.peers, identity)
+		r.remove(identity, cause)
 	}
 	r.mu.Unlock()
-	cause = causeOf(p, cause)
 	p.Out.Abort(cause) // the queued replies were confirmed when queued, so there is nothing to refuse
-	r.recordLost(p, uint64(p.Out.Lost()), cause)
+	r.recordLost(p.Remote, uint64(p.Out.Lost()), cause)
 }
 
 // recordLost counts unsent replies and logs them, at most once per lossLogInterval.
-func (r *Router) recordLost(p *peering.Peer, lost uint64, cause error) {
+func (r *Router) recordLost(remote string, lost uint64, cause error) {
 	if lost == 0 {
 		return
 	}
@@ -135,11 +139,11 @@ func (r *Router) recordLost(p *peering.Peer, lost uint64, cause error) {
 	r.mu.Unlock()
 	if due {
 		r.config.Log.Warn("replies were not sent: the requester disconnected",
-			"address", r.config.Address(), "peer", p.Remote, "lost", unlogged, "total", total, "cause", cause)
+			"address", r.config.Address(), "peer", remote, "lost", unlogged, "total", total, "cause", cause)
 	}
 }
 
-// Lost returns the number of replies that were still queued when their peer
+// Lost returns the number of replies that were confirmed, but not sent because their peer
 // disconnected.
 func (r *Router) Lost() uint64 {
 	r.mu.Lock()
@@ -151,29 +155,45 @@ func (r *Router) Lost() uint64 {
 // identity. It never blocks and does not retain m.
 //
 // The ticket is confirmed as soon as the reply is queued, so that a requester that does
-// not read cannot block the responder. It is refused with FaultNotFound if the peer is
-// gone, or with a transient FaultExhausted if the queue is full. For Config.PeerWait after the
-// Router is created, an unknown peer gets a transient FaultUnavailable. All faults name m.Name, the reply address.
+// not read cannot block the responder. For Config.PeerWait after a peer with a fixed identity
+// disconnects, its replies are confirmed too, and kept until it reconnects.
+//
+// The ticket is refused with FaultNotFound if the peer is gone, or with a transient FaultExhausted if
+// the queue is full. For Config.PeerWait after the Router is created, an unknown peer gets a
+// transient FaultUnavailable. All faults name m.Name, the reply address.
 func (r *Router) Publish(identity, envelope []byte, m *core.Message, t sendqueue.Ticket) {
-	r.mu.Lock()
-	p, isClosed := r.peers[string(identity)], r.closed
-	mayReconnect := p == nil && !r.seen[string(identity)] && time.Now().Before(r.reconnectedBy)
-	r.mu.Unlock()
-	switch {
-	case isClosed:
-		refuse(t, closedFault(m.Name))
-	case mayReconnect:
-		refuse(t, peerAwayFault(m.Name, r.config.Address()))
-	case p == nil:
-		refuse(t, peerGoneFault(m.Name, r.config.Address()))
-	case p.Out.HasRoom() && r.push(p, envelope, m):
-		complete(t, queuedReceipt(true))
-	case p.Out.Err() != nil:
-		refuse(t, peerGoneFault(m.Name, r.config.Address()))
-	default:
-		n, size := p.Out.Depth()
-		refuse(t, queueFullFault(m.Name, p.Remote, n, size))
+	if f := r.queue(identity, envelope, m); f != nil {
+		refuse(t, f)
+		return
 	}
+	complete(t, queuedReceipt(true))
+}
+
+// queue queues or keeps a reply, or returns why it cannot.
+func (r *Router) queue(identity, envelope []byte, m *core.Message) *core.Fault {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
+		return closedFault(m.Name)
+	}
+	if p := r.peers[string(identity)]; p != nil {
+		if p.Out.HasRoom() && r.push(p, envelope, m) {
+			return nil
+		}
+		cause := p.Out.Err()
+		if cause == nil {
+			n, size := p.Out.Depth()
+			return queueFullFault(m.Name, p.Remote, n, size)
+		}
+		r.remove(string(identity), cause) // Detach comes only after the peer's remaining requests are read
+	}
+	if a := r.absences[string(identity)]; a != nil {
+		return r.keep(a, envelope, m)
+	}
+	if !r.seen[string(identity)] && time.Now().Before(r.reconnectedBy) {
+		return peerAwayFault(m.Name, r.config.Address())
+	}
+	return peerGoneFault(m.Name, r.config.Address())
 }
 
 // push encodes and queues a reply. It reports false if the queue does not accept it.
@@ -181,16 +201,25 @@ func (r *Router) push(p *peering.Peer, envelope []byte, m *core.Message) bool {
 	if len(envelope) == 0 && p.Conn.PeerType() == zmq4.Req {
 		envelope = delimiter
 	}
-	shared := r.config.Memory.NewShared(r.config.Framing.Size(m, message.ReplyName)+len(envelope), func(dst []byte) []byte {
-		return r.config.Framing.Append(append(dst, envelope...), m, message.ReplyName)
-	})
-	defer shared.Release()
-	return p.Out.PushShared(shared, sendqueue.Ticket{})
+	reply := r.encode(envelope, m)
+	defer reply.Release()
+	return p.Out.PushShared(reply, sendqueue.Ticket{})
 }
 
-// Close stops accepting replies. It does not wait, because a Router has no backlog.
+// encode returns the frames of a reply. The caller must release them.
+func (r *Router) encode(envelope []byte, m *core.Message) *sendqueue.Shared {
+	return r.config.Memory.NewShared(r.config.Framing.Size(m, message.ReplyName)+len(envelope), func(dst []byte) []byte {
+		return r.config.Framing.Append(append(dst, envelope...), m, message.ReplyName)
+	})
+}
+
+// Close stops accepting replies, and counts those for disconnected peers as lost. It does not wait.
 func (r *Router) Close(context.Context) {
 	r.mu.Lock()
 	r.closed = true
+	absences := maps.Clone(r.absences)
 	r.mu.Unlock()
+	for identity, a := range absences {
+		r.giveUp(identity, a)
+	}
 }

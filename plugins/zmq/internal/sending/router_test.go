@@ -98,13 +98,9 @@ func TestRouterByIdentity(t *testing.T) {
 
 	r.reconnectBy(time.Now().Add(time.Hour))
 	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(5))
-	named.close()
-	waittest.Until(t, "the peer is detached", func() bool {
-		r.Router.mu.Lock()
-		defer r.Router.mu.Unlock()
-		return len(r.peers) == 1
-	})
-	r.Publish([]byte("worker"), nil, text("zmq-reply:776f", "x"), got.ticket(3))
+	minted.close()
+	r.awaitPeers(t, 1)
+	r.Publish(id, nil, text("zmq-reply:776f", "x"), got.ticket(3))
 	if x := got.one(t, 5); x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultUnavailable || !x.Fault.Transient {
 		t.Errorf("a requester that may yet reconnect: %v", x)
 	}
@@ -121,6 +117,58 @@ func TestRouterByIdentity(t *testing.T) {
 	r.Publish(id, nil, text("zmq-reply:1", "x"), got.ticket(4))
 	if x := got.one(t, 4); x.Fault.Code != core.FaultClosed {
 		t.Errorf("after Close: %v", x)
+	}
+}
+
+func (r *routed) awaitPeers(tb testing.TB, n int) {
+	tb.Helper()
+	waittest.Until(tb, "the peer is detached", func() bool {
+		r.Router.mu.Lock()
+		defer r.Router.mu.Unlock()
+		return len(r.peers) == n
+	})
+}
+
+// withAbsentPeer returns a router whose only peer, "away", has disconnected.
+func withAbsentPeer(t *testing.T, limits sendqueue.Limits) *routed {
+	r := newRouted(t, true, limits)
+	r.config.PeerWait = time.Hour
+	p := join(t, r.address, zmq4.Dealer, "away")
+	r.identity(t, 0)
+	p.close()
+	r.awaitPeers(t, 0)
+	return r
+}
+
+func TestRouterKeepsOneSendQueueOfRepliesUntilThePeerReconnects(t *testing.T) {
+	r, got := withAbsentPeer(t, sendqueue.Limits{Messages: 2}), newReceipts()
+	for i, payload := range []string{"one", "two", "three"} {
+		r.Publish([]byte("away"), nil, text("zmq-reply:61", payload), got.ticket(i))
+	}
+	if n, last := got.count(pluginapi.ReceiptConfirmed), got.one(t, 2); n != 2 || last.Fault.Code != core.FaultExhausted {
+		t.Fatalf("got %d confirmed and then %v, want 2 and a full queue", n, last)
+	}
+	back := join(t, r.address, zmq4.Dealer, "away")
+	back.expect(t, "one")
+	back.expect(t, "two")
+	if lost := r.Lost(); lost != 0 {
+		t.Errorf("got %d lost replies, want none", lost)
+	}
+}
+
+func TestRouterCountsKeptRepliesAsLostIfThePeerStaysAway(t *testing.T) {
+	for want, end := range map[core.FaultCode]func(*routed){
+		core.FaultNotFound: func(r *routed) { r.absences["away"].expiry.Reset(0) },
+		core.FaultClosed:   func(r *routed) { r.Close(t.Context()) },
+	} {
+		r, got := withAbsentPeer(t, sendqueue.Limits{}), newReceipts()
+		r.Publish([]byte("away"), nil, text("zmq-reply:61", "kept"), got.ticket(0))
+		end(r)
+		waittest.Until(t, "the reply is counted", func() bool { return r.Lost() == 1 })
+		r.Publish([]byte("away"), nil, text("zmq-reply:61", "late"), got.ticket(1))
+		if late, used := got.one(t, 1), r.config.Memory.Used(); late.Fault.Code != want || used != 0 {
+			t.Errorf("got %v with %d bytes in use, want %v with none", late, used, want)
+		}
 	}
 }
 

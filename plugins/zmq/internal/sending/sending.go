@@ -41,7 +41,7 @@ type Config struct {
 	Linger     time.Duration     // how long Close waits for the backlog
 	Dials      int               // number of dialed addresses; 0 if the endpoint binds
 	Memory     *sendqueue.Memory // the pool that the peers' queues use; nil creates one
-	TotalBytes int64             // limit on the bytes in all of a Pub's queues; 0 means DefaultTotalBytes
+	TotalBytes int64             // limit on the bytes in all of a Pub's queues, and on the replies that a Router keeps; 0 means DefaultTotalBytes
 	Log        *slog.Logger      // nil disables logging
 
 	Framing message.Framing        // the framing of messages; the peers' queues must use the same

@@ -48,6 +48,11 @@ type Limits struct {
 	Framing message.Framing
 }
 
+// Allow reports whether a message of the given size can join the messages and bytes that are queued.
+func (l Limits) Allow(messages int, bytes, size int64) bool {
+	return messages == 0 || messages < l.Messages && bytes < l.Bytes && bytes+size <= l.Bytes
+}
+
 // Ticket is the callback for a message's receipt.
 type Ticket struct {
 	// Done, if not nil, is called once with Index and the receipt. It may run on any
@@ -271,6 +276,9 @@ func (q *Queue) OnRoom(f func()) {
 	q.onRoom = f
 }
 
+// Limits returns the queue's limits, with their defaults filled in.
+func (q *Queue) Limits() Limits { return q.limits }
+
 // Depth returns how many messages and bytes are not written yet.
 func (q *Queue) Depth() (messages int, bytes int64) {
 	q.mu.Lock()
@@ -293,8 +301,7 @@ func (q *Queue) admit(size int64) bool {
 
 // fits reports whether a message of the given size is within the limits. q.mu must be held.
 func (q *Queue) fits(size int64) bool {
-	n := q.waiting.len()
-	return n == 0 || n < q.limits.Messages && q.bytes < q.limits.Bytes && q.bytes+size <= q.limits.Bytes
+	return q.limits.Allow(q.waiting.len(), q.bytes, size)
 }
 
 func (q *Queue) fitsInHalf(size int64) bool {
