@@ -20,7 +20,7 @@ const (
 	TimeHeader         = "x-longshore-time"         // when it was dead-lettered, RFC 3339 in UTC
 	ErrorHeader        = "x-longshore-error"        // the error's type
 	ReasonHeader       = "x-longshore-reason"       // the error's message
-	StackHeader        = "x-longshore-stack"        // the stack of a panic, or the end of a command's output
+	StackHeader        = "x-longshore-stack"        // the stack of a panic
 	// FirstFailureHeader is the time of the first failed attempt, RFC 3339 in UTC. It
 	// is set only with MaxElapsed, and retry copies have it too.
 	FirstFailureHeader = "x-longshore-first-failure"

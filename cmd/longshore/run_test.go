@@ -80,7 +80,7 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
     forward: {to: pipe, name: out}
     lossy: true
 `)
-	const want = "dead.orders one 3 no stock\n"
+	const want = "dead.orders one 3 exit status 75\n"
 	if r := run(t, reader, ""); r.status != 0 || r.out != want {
 		t.Errorf("got status %d and %q, want %q:\n%s", r.status, r.out, want, r.err)
 	}

@@ -26,9 +26,20 @@ type HandlerDownError struct {
 
 func (e *HandlerDownError) Error() string { return e.Reason }
 
-// StackError is a handler's error that has the end of its program's output. A dead letter
+// Summary implements [OutputError].
+func (e *HandlerDownError) Summary(Token) string { return "command cannot start" }
+
+// OutputError is a handler's error whose text quotes the output of a command or a server. That output
+// can contain the handler's credentials, so only the log and stored errors have it.
+type OutputError interface {
+	error
+	// Summary describes the failure without the output, for the readers of a published dead letter.
+	Summary(Token) string
+}
+
+// StackError is an OutputError that has the end of its program's output. A stored dead letter
 // keeps that in place of a panic's stack.
 type StackError interface {
-	error
+	OutputError
 	Stack(Token) string
 }

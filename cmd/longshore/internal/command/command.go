@@ -181,7 +181,10 @@ func (c *Command) outputMessage(stdout, headers *limitedBuffer) (core.Message, e
 		}
 		name, value, ok := strings.Cut(string(line), ":")
 		if !ok || name == "" {
-			return core.Message{}, fmt.Errorf("command %s: invalid line %.40q in $%s; write one \"name: value\" per line", c.Path, line, envOutputHeaders)
+			return core.Message{}, &invalidOutputError{
+				summary: fmt.Sprintf("command %s: invalid line in $%s", c.Path, envOutputHeaders),
+				detail:  fmt.Sprintf(`%.40q; write one "name: value" per line`, line),
+			}
 		}
 		m.Headers = append(m.Headers, core.Header{Name: strings.TrimSpace(name), Value: []byte(strings.TrimSpace(value))})
 	}

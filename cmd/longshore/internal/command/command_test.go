@@ -147,7 +147,7 @@ func TestCommandWritesHeaders(t *testing.T) {
 	c, _ := shell(t, `cat >>"$LONGSHORE_OUTPUT_HEADERS"`)
 	for text, want := range map[string]string{
 		"content-type: text/csv\r\n\nurl:a:b\nempty:": `[content-type="text/csv" url="a:b" empty=""] <nil>`,
-		"a=1": `invalid line "a=1"`,
+		"a=1": `invalid line in $LONGSHORE_OUTPUT_HEADERS: "a=1"`,
 		strings.Repeat("a: 1\n", maxTotalHeaderBytes): "exceed the limit of 524288 bytes",
 	} {
 		out, err := c.Run(t.Context(), input(text))

@@ -30,6 +30,14 @@ type ExitError struct {
 
 // Error names the command, how it ended and the error that it wrote.
 func (e *ExitError) Error() string {
+	if e.Stderr == "" {
+		return e.Summary(hostlink.Token{})
+	}
+	return e.Summary(hostlink.Token{}) + ": " + term.Escape(e.Stderr, maxLineBytes)
+}
+
+// Summary implements [hostlink.OutputError].
+func (e *ExitError) Summary(hostlink.Token) string {
 	var how string
 	switch {
 	case e.Timeout > 0:
@@ -41,14 +49,19 @@ func (e *ExitError) Error() string {
 	default:
 		how = fmt.Sprintf("exit status %d", e.Status)
 	}
-	if e.Stderr != "" {
-		how += ": " + term.Escape(e.Stderr, maxLineBytes)
-	}
 	return fmt.Sprintf("command %s: %s", e.Command, how)
 }
 
 // Stack implements [hostlink.StackError].
 func (e *ExitError) Stack(hostlink.Token) string { return e.Output }
+
+// invalidOutputError reports output that breaks the protocol. Its detail may quote that output.
+type invalidOutputError struct{ summary, detail string }
+
+func (e *invalidOutputError) Error() string { return e.summary + ": " + e.detail }
+
+// Summary implements [hostlink.OutputError].
+func (e *invalidOutputError) Summary(hostlink.Token) string { return e.summary }
 
 // Status is an exit status. It matches an [*ExitError] with that status in errors.Is.
 type Status int

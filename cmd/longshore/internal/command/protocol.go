@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -101,15 +100,19 @@ func decodeReply(text []byte) (core.Message, error) {
 	d.DisallowUnknownFields()
 	switch err := d.Decode(&r); {
 	case isNestingLimitError(err):
-		return core.Message{}, errors.New("invalid reply: it exceeds the nesting limit of 10000 levels; send the payload as a string")
+		return core.Message{}, invalidReply("it exceeds the nesting limit of 10000 levels; send the payload as a string")
 	case err != nil:
-		return core.Message{}, fmt.Errorf("invalid reply: %s; the fields are id, outcome, error, delay, headers, headers_base64, payload and payload_base64",
+		return core.Message{}, invalidReply("%s; the fields are id, outcome, error, delay, headers, headers_base64, payload and payload_base64",
 			term.Escape(err.Error(), maxLineBytes))
 	case r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil:
 		payload, err := r.payload()
 		return core.Message{Headers: r.headers(), Payload: payload}, err
 	}
 	return core.Message{}, r.failure()
+}
+
+func invalidReply(format string, args ...any) error {
+	return &invalidOutputError{summary: "invalid reply", detail: fmt.Sprintf(format, args...)}
 }
 
 // headers returns the headers in name order. A null becomes a nil value.
@@ -132,9 +135,9 @@ func (r *reply) payload() ([]byte, error) {
 	case r.Payload == nil || string(r.Payload) == "null":
 		return r.PayloadBase64, nil
 	case r.PayloadBase64 != nil:
-		return nil, errors.New("invalid reply: it has both payload and payload_base64; send one of them")
+		return nil, invalidReply("it has both payload and payload_base64; send one of them")
 	case !utf8.Valid(r.Payload):
-		return nil, errors.New("invalid reply: payload is not UTF-8; use payload_base64")
+		return nil, invalidReply("payload is not UTF-8; use payload_base64")
 	case r.Payload[0] != '"':
 		return r.Payload, nil
 	}
@@ -146,7 +149,7 @@ func (r *reply) payload() ([]byte, error) {
 func (r *reply) failure() error {
 	e := &ReplyError{Outcome: cmp.Or(r.Outcome, "retry"), Reason: string(r.Error)}
 	if !slices.Contains([]string{"retry", "snooze", "drop", "dead_letter"}, e.Outcome) {
-		return fmt.Errorf("invalid reply: unknown outcome %.40q; use ack, retry, snooze, drop or dead_letter", e.Outcome)
+		return invalidReply("unknown outcome %.40q; use ack, retry, snooze, drop or dead_letter", e.Outcome)
 	}
 	if r.Delay != nil {
 		e.Delay = max(time.Duration(*r.Delay), 0)

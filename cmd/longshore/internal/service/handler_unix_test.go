@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,8 +23,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/internal/testkit/filetest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -127,13 +130,53 @@ func TestBadInputStatusDeadLettersWithoutARetry(t *testing.T) {
 	}
 }
 
-func TestDeadLetterKeepsTheEndOfTheCommandsOutput(t *testing.T) {
+func TestStoredDeadLetterKeepsTheEndOfTheCommandsOutput(t *testing.T) {
 	for _, status := range []string{"1", "65"} { // an explicit retry, and an error rule
-		s := startHandler(t, hosttest.Group(), "max_attempts: 1, "+shellHandler("echo first >&2; echo last >&2; exit "+status, ""), "x")
-		dead := s.broker.WaitPublished(t, "dead", 1)[0]
-		if got := dead.Headers.Value(core.StackHeader); got != "first last" {
-			t.Errorf("status %s: got the stack %q, want both lines", status, got)
+		path := filepath.Join(t.TempDir(), "journal.db")
+		f := load(t, "endpoints: {e: {transport: file}}\n"+
+			"subscriptions: [{from: e, name: in, max_attempts: 1, "+shellHandler("echo first >&2; echo last >&2; exit "+status, "")+"}]")
+		b, j := hosttest.NewBroker(hosttest.WaitLimit(time.Minute)), servicetest.OpenJournal(t, path)
+		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{b.Replace(), host.WithJournal(j)}})
+		s := handlerService{hosttest.Start(t, h, b), b, h}
+		s.deliver("x")
+		s.Wait()
+		admin, err := journal.OpenAdmin(path)
+		if err != nil {
+			t.Fatal(err)
 		}
+		l, err := admin.DeadLetter(t.Context(), "1")
+		admin.Close()
+		if err != nil || l.Stack != "first\nlast" || !strings.HasSuffix(l.Error, ": last") {
+			t.Errorf("status %s: got the error %q and the stack %q (%v), want the output in both", status, l.Error, l.Stack, err)
+		}
+	}
+}
+
+func TestPublishedDeadLetterHasNoOutputOfItsHandler(t *testing.T) {
+	const secret = "hunter2"
+	const trace = "set -x; : Bearer " + secret + "; "
+	for name, tt := range map[string]struct{ handler, reason string }{
+		"retried command":      {shellHandler(trace+"exec false "+secret, ""), "sh: exit status 1"},
+		"rejecting command":    {shellHandler(trace+"exit 65", ""), "sh: exit status 65"},
+		"invalid header":       {shellHandler("echo "+secret+" >&3", ""), "invalid line in $LONGSHORE_OUTPUT_HEADERS"},
+		"crashed worker":       {workerHandler("*) echo " + secret + " >&2; exit 3;;"), "sh: exit status 3"},
+		"invalid reply":        {workerHandler(`*) reply ',"outcome":"` + secret + `"';;`), "invalid reply"},
+		"worker's own error":   {workerHandler("*) echo " + secret + ` >&2; reply ',"error":"no stock"';;`), "retry: no stock"},
+		"HTTP error page":      {httpHandler(t, http.StatusBadRequest, secret), "HTTP 400"},
+		"retried HTTP failure": {httpHandler(t, http.StatusBadGateway, secret), "HTTP 502"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startHandler(t, hosttest.Group(), "max_attempts: 1, "+tt.handler, "x")
+			headers := s.broker.WaitPublished(t, "dead", 1)[0].Headers
+			for _, h := range headers {
+				if strings.Contains(string(h.Value), secret) {
+					t.Errorf("%s has the secret: %s", h.Name, h.Value)
+				}
+			}
+			if got := headers.Value(core.ReasonHeader); !strings.HasSuffix(got, tt.reason) {
+				t.Errorf("got the reason %q, want it to end with %q", got, tt.reason)
+			}
+		})
 	}
 }
 

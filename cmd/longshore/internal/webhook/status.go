@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -76,12 +77,15 @@ func redirectAdvice(resp *http.Response) string {
 }
 
 func (e *StatusError) Error() string {
-	text := "HTTP " + strconv.Itoa(e.Code)
+	text := e.Summary(hostlink.Token{})
 	if e.Reason != "" {
 		return text + ": " + e.Reason
 	}
 	return text
 }
+
+// Summary implements [hostlink.OutputError]. An error page can repeat the request's credentials.
+func (e *StatusError) Summary(hostlink.Token) string { return "HTTP " + strconv.Itoa(e.Code) }
 
 // Is reports whether target is a matching Status.
 func (e *StatusError) Is(target error) bool {

@@ -13,7 +13,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -105,6 +107,17 @@ type HandlerResult struct {
 }
 
 func (r *HandlerResult) succeeded() bool { return r.Outcome.Kind == core.OutcomeAck && r.Err == nil }
+
+// publicFailure returns the text of Err and the stack for the readers of a dead-letter topic. It leaves out the
+// output of a command or a server; see [hostlink.OutputError]. Err must not be nil.
+func (r *HandlerResult) publicFailure() (reason, stack string) {
+	var quoting hostlink.OutputError
+	guard.Call(func() { quoting, _ = errors.AsType[hostlink.OutputError](r.Err) }) // a user's Unwrap method can panic
+	if quoting != nil {
+		return quoting.Summary(hostlink.Token{}), ""
+	}
+	return r.Err.Error(), r.Stack
+}
 
 func (r *HandlerResult) asksForRetry() bool {
 	return r.Outcome.Kind == core.OutcomeRetry || r.Outcome.Kind == core.OutcomeRetryAfter

@@ -555,7 +555,8 @@ func (p planner) newCause(firstFailure time.Time) *core.DeadLetter {
 		Attempts: p.Delivery.Number, Time: time.Now(), Stack: p.run.result.Stack, FirstFailure: firstFailure,
 	}
 	if err := p.run.result.Err; err != nil {
-		d.Error, d.Reason = errtext.TypeName(err), err.Error()
+		d.Error = errtext.TypeName(err)
+		d.Reason, d.Stack = p.run.result.publicFailure()
 	}
 	return d
 }
