@@ -47,8 +47,9 @@ type Codec interface {
 //
 // JSON and text are converted to UTF-8 before a built-in codec or a JSON codec decodes them. A byte
 // order mark selects the encoding, or else the charset in the content type does. Any charset that web
-// browsers know is supported. Without either, the payload must be UTF-8. An unknown charset or an
-// invalid byte makes the message undecodable, as does U+FFFD in any encoding but UTF-8.
+// browsers know is supported. Without either, the payload must be UTF-8. With an unknown charset, it
+// must be UTF-8 without zero or escape bytes. An invalid byte makes the message undecodable, as does
+// U+FFFD in any encoding but UTF-8.
 //
 // Values of type []byte and [core.Message] never pass through a codec.
 //

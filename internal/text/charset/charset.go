@@ -23,13 +23,19 @@ import (
 // utf8Mark is the byte order mark of UTF-8.
 const utf8Mark = "\ufeff"
 
-var errUTF32 = errors.New("the text is in UTF-32; convert it to UTF-8")
+var (
+	errUTF32   = errors.New("the text is in UTF-32; convert it to UTF-8")
+	errUnknown = errors.New("not supported")
+)
 
 // Decode returns a payload as UTF-8 without a byte order mark. Valid UTF-8 is not copied, unless
 // contentType declares another charset. contentType may be empty.
 //
 // Bytes that are invalid in the charset are an error. The library replaces them with U+FFFD, so that
 // character is accepted only in UTF-8. The text with those replacements is returned beside the error.
+//
+// An unknown charset counts as none, because producers spell UTF-8 in many ways. The text must then have
+// no zero or escape bytes, with which UTF-16, UTF-32 and ISO 2022 can pass for UTF-8.
 func Decode(data []byte, contentType string) ([]byte, error) {
 	label := labelOf(contentType)
 	if meansUTF8(label) || bytes.HasPrefix(data, []byte(utf8Mark)) {
@@ -38,7 +44,15 @@ func Decode(data []byte, contentType string) ([]byte, error) {
 		}
 		label = "utf-8"
 	}
-	return convert(data, label)
+	text, err := convert(data, label)
+	if !errors.Is(err, errUnknown) {
+		return text, err
+	}
+	text, invalid := Decode(data, "")
+	if invalid != nil || bytes.ContainsAny(text, "\x00\x1b") {
+		return nil, err
+	}
+	return text, nil
 }
 
 // DecodeMarked removes a byte order mark from data, which may be binary. It converts UTF-16 with a mark
@@ -104,7 +118,7 @@ func convert(data []byte, label string) ([]byte, error) {
 	}
 	encoding, err := htmlindex.Get(label)
 	if err != nil {
-		return nil, fmt.Errorf("the charset %.40q is not supported; have the producer send UTF-8, and declare charset=utf-8", label)
+		return nil, fmt.Errorf("the charset %.40q is %w; have the producer send UTF-8, and declare charset=utf-8", label, errUnknown)
 	}
 	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.NewDecoder()), data)
 	if err != nil || bytes.ContainsRune(text, utf8.RuneError) {

@@ -34,6 +34,17 @@ func TestPayloadIsReadAsLabelled(t *testing.T) {
 	}
 }
 
+func TestUnknownLabelCountsAsNone(t *testing.T) {
+	for _, label := range []string{"utf_8", "latin-1", "ISO8859_1", "utf8mb4", "binary"} {
+		for payload, want := range map[string]string{`{"id":7}`: `{"id":7}`, "é\ufffd": "é\ufffd", "\xff\xfe7\x00": "7"} {
+			got, err := Decode([]byte(payload), "application/json; charset="+label)
+			if err != nil || string(got) != want {
+				t.Errorf("%q in %s: got %q, %v, want %q", payload, label, got, err, want)
+			}
+		}
+	}
+}
+
 func TestInvalidPayloadIsRefusedWithTheCause(t *testing.T) {
 	for name, tt := range map[string]struct{ payload, parameters, want string }{
 		"no label":                  {"\xe9", "", "not valid UTF-8"},
@@ -41,7 +52,10 @@ func TestInvalidPayloadIsRefusedWithTheCause(t *testing.T) {
 		"invalid byte after a mark": {"\ufeff\xe9", "charset=iso-8859-1", "not valid UTF-8"},
 		"half a character":          {"\x83", "charset=shift_jis", "not valid SHIFT_JIS"},
 		"half a surrogate pair":     {"\xd8\x3d\x00a", "charset=utf-16be", "not valid UTF-16BE"},
-		"unknown charset":           {"a", "charset=ibm500", `"ibm500" is not supported`},
+		"unknown charset":           {"\x81", "charset=ibm500", `"ibm500" is not supported`},
+		"unknown name of Latin-1":   {"caf\xe9", "charset=latin-1", `"latin-1" is not supported`},
+		"unknown name of UTF-16":    {"7\x007\x00", "charset=utf_16_le", `"utf_16_le" is not supported`},
+		"unknown seven-bit charset": {"\x1b$B$\"\x1b(B", "charset=iso2022_jp", `"iso2022_jp" is not supported`},
 		"UTF-32":                    {"\xff\xfe\x00\x007\x00\x00\x00", "", "UTF-32"},
 	} {
 		t.Run(name, func(t *testing.T) {
