@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -96,7 +97,7 @@ func parse(record []byte) (dlq.Letter, error) {
 	if !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0 {
 		return dlq.Letter{}, errNotUTF8
 	}
-	err := json.Unmarshal(bytes.TrimSpace(record), &l)
+	err := jsonv2.Unmarshal(bytes.TrimSpace(record), &l, json.DefaultOptionsV1(), jsonv2.WithUnmarshalers(timeUnmarshaler))
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return dlq.Letter{}, fmt.Errorf("%q cannot be this JSON %.40s: %s", jsonPath.Replace(e.Field), e.Value, useExport)
 	}
@@ -108,6 +109,11 @@ func parse(record []byte) (dlq.Letter, error) {
 	}
 	return l.decode()
 }
+
+// timeUnmarshaler also accepts a space for the T, which RFC 3339 allows and Python writes.
+var timeUnmarshaler = jsonv2.UnmarshalFunc(func(text []byte, t *time.Time) error {
+	return t.UnmarshalJSON(bytes.Replace(text, []byte(" "), []byte("T"), 1))
+})
 
 // jsonPath removes the names of embedded Go types from a field's path.
 var jsonPath = strings.NewReplacer("Summary.", "", "Details.", "", "Content.", "")

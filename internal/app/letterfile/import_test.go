@@ -79,6 +79,7 @@ func TestExportRoundTripsHoweverItWasSaved(t *testing.T) {
 		"joined with BOMs": crlf("\ufeff" + line + "\ufeff" + line),
 		"UTF-16":           utf16,
 		"indented":         pretty.String() + crlf(pretty.String()),
+		"spaces in times":  strings.ReplaceAll(line+line, "02T0", "02 0"),
 		"only text":        strings.ReplaceAll(line+line, `,"base64":"b2xk"`, ""),
 		"only base64":      strings.NewReplacer(`"text":"old",`, "", `"text":"",`, "").Replace(line + line),
 	} {
@@ -99,13 +100,15 @@ func TestBadLineIsNamedAndNothingIsAdded(t *testing.T) {
 	edit := func(from, to string) string { return strings.Replace(line, from, to, 1) }
 	good := strings.Repeat(line, pageLetters+1) + "\n"
 	for input, want := range map[string]string{
-		edit(`"text":"old"`, `"text":"new"`):       `payload: "text" and "base64" differ`,
-		edit(`"text":""`, `"text":"new"`):          `header "k": "text" and "base64" differ`,
-		edit(`"/g=="`, `"/g"`):                     "original: payload: illegal base64",
-		edit(`"payload":`, `"body":`):              "payload: the data is missing",
-		edit(`"endpoint":"in",`, ""):               `"endpoint" or "subscription" is missing`,
-		edit(`"time":"2020`, `"time":"9999`):       `"time" is missing or out of range`,
-		edit(`T03:04`, ` 03:04`):                   `invalid time "2020-01-02 03:04`,
+		edit(`"text":"old"`, `"text":"new"`): `payload: "text" and "base64" differ`,
+		edit(`"text":""`, `"text":"new"`):    `header "k": "text" and "base64" differ`,
+		edit(`"/g=="`, `"/g"`):               "original: payload: illegal base64",
+		edit(`"payload":`, `"body":`):        "payload: the data is missing",
+		edit(`"endpoint":"in",`, ""):         `"endpoint" or "subscription" is missing`,
+		edit(`"time":"2020`, `"time":"9999`): `"time" is missing or out of range`,
+		edit(`006Z`, `006`):                  `invalid time "2020-01-02T03:04`,
+		edit(`"message_id":"m`, `"message_id":"m`+strings.Repeat("x", maxIdentifier)): "an ID, a name or a key exceeds 64 KiB",
+
 		edit(`"attempts":2`, `"attempts":"2"`):     `"attempts" cannot be this JSON string`,
 		edit(`"name"`, `"damaged":true,"name"`):    "the dead letter was exported damaged",
 		edit("café", "caf\xe9"):                    "the text is not UTF-8",
@@ -119,6 +122,27 @@ func TestBadLineIsNamedAndNothingIsAdded(t *testing.T) {
 		if !errors.Is(err, fs.ErrInvalid) || !strings.HasPrefix(err.Error(), "line 253: "+want) || got.pages != nil {
 			t.Errorf("got %v and %d pages, want %q and none", err, len(got.pages), want)
 		}
+	}
+}
+
+func TestLongErrorsAreCutToTheLengthsThatAHostStores(t *testing.T) {
+	long := strings.Repeat("€", core.MaxStackBytes)
+	l := sample()
+	l.Error, l.Stack, l.ErrorType, l.Type, l.Origin, l.History = long, long, long, long, long, nil
+	for n := range uint64(30) {
+		l.History = append(l.History, dlq.Attempt{Number: n + 1, Error: long})
+	}
+	var into recorder
+	if _, _, err := Import(t.Context(), strings.NewReader(export(t, l)), &into); err != nil {
+		t.Fatal(err)
+	}
+	l = into.pages[0][0]
+	got := []int{len(l.Error), len(l.Stack), len(l.ErrorType), len(l.Type), len(l.Origin), len(l.History[0].Error)}
+	if want := []int{1023, 4095, 255, 255, 255, 1023}; !slices.Equal(got, want) {
+		t.Errorf("got the lengths %v, want %v", got, want)
+	}
+	if h := l.History; len(h) != 10 || h[0].Number != 1 || h[1].Number != 22 {
+		t.Errorf("got %d attempts, starting with %d and %d, want the first and the latest nine", len(h), h[0].Number, h[1].Number)
 	}
 }
 

@@ -10,8 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/text/term"
@@ -19,6 +22,14 @@ import (
 
 // KeyHeader holds a message's key.
 const KeyHeader = "partition-key"
+
+const (
+	// maxIdentifier limits the IDs, names and keys in an import, which would change their meaning if they were cut.
+	// It allows MQTT's longest topic.
+	maxIdentifier = 64 << 10
+	// maxHistory is the number of attempts that a host keeps: the first and the latest ones.
+	maxHistory = 10
+)
 
 // Summary describes a dead letter without its message.
 type Summary struct {
@@ -80,6 +91,8 @@ func (l Letter) decode() (out dlq.Letter, err error) {
 		return out, errors.New(`"endpoint" or "subscription" is missing: ` + useExport)
 	case !time.Unix(0, l.Time.UnixNano()).Equal(l.Time): // a journal stores nanoseconds in 64 bits
 		return out, errors.New(`"time" is missing or out of range: ` + useTime)
+	case max(len(l.ID), len(l.MessageID), len(l.Endpoint), len(l.Subscription), len(l.Name), len(l.OrderKey)) > maxIdentifier:
+		return out, fmt.Errorf("an ID, a name or a key exceeds %d KiB: %s", maxIdentifier>>10, useExport)
 	case l.Damaged:
 		return out, errors.New(`the dead letter was exported damaged: remove it, or repair it and remove "damaged"`)
 	}
@@ -91,6 +104,7 @@ func (l Letter) decode() (out dlq.Letter, err error) {
 		ID: cmp.Or(l.ID, "0"), MessageID: l.MessageID, Endpoint: l.Endpoint, Subscription: l.Subscription,
 		Time: l.Time, Error: l.Error, Carry: l.Carry, Details: l.Details,
 	}
+	shorten(&out)
 	if l.Original != nil {
 		original, err := l.Original.decode()
 		if err != nil {
@@ -100,4 +114,25 @@ func (l Letter) decode() (out dlq.Letter, err error) {
 	}
 	out.Message, err = Message{l.Name, l.Content}.decode()
 	return out, err
+}
+
+// shorten cuts the description of a failure to the lengths that a host stores, because lists load it in full.
+func shorten(l *dlq.Letter) {
+	cut := func(text *string, limit int) {
+		if len(*text) > limit {
+			*text = strings.Clone(strings.ToValidUTF8((*text)[:limit], ""))
+		}
+	}
+	cut(&l.Error, core.MaxReasonBytes)
+	cut(&l.Stack, core.MaxStackBytes)
+	cut(&l.ErrorType, core.MaxNameBytes)
+	cut(&l.Type, core.MaxNameBytes)
+	cut(&l.Origin, core.MaxNameBytes)
+	if len(l.History) > maxHistory {
+		l.History = slices.Concat(l.History[:1], l.History[len(l.History)-maxHistory+1:])
+	}
+	for i := range l.History {
+		cut(&l.History[i].Error, core.MaxReasonBytes)
+		cut(&l.History[i].Replay, core.MaxNameBytes)
+	}
 }
