@@ -44,7 +44,7 @@ func plain[T any](f Handler[T]) *runner[T] {
 	e := &Endpoint{name: "in", host: new(Host)}
 	return &runner[T]{
 		outcomeMapper: outcomeMapper{rules: &rules, subscription: &Subscription{endpoint: e, name: "orders"}},
-		handler:       f, unmatched: newUnmatchedWatch(reflect.TypeFor[T](), new(codecs), slog.Default()),
+		handler:       f, unmatched: newUnmatchedWatch(reflect.TypeFor[T](), new(codecs), "", slog.Default()),
 	}
 }
 
@@ -125,6 +125,9 @@ func TestJSONHandlersAllocateOnlyWhatEncodingJSONDoes(t *testing.T) {
 
 // A struct that picks an optional field is empty for most messages, so that case must be cheap too.
 func TestEmptyValuesAllocateOnlyWhatEncodingJSONDoes(t *testing.T) {
+	type bill struct {
+		Paid bool `json:"paid,omitempty"`
+	}
 	if raceEnabled {
 		t.Skip("the race detector makes sync.Pool drop items at random")
 	}

@@ -4,6 +4,7 @@ package host
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -13,12 +14,15 @@ type jsonField struct {
 	path   string // Go field names, joined with dots through embedded structs
 	typ    reflect.Type
 	tagged bool
+	// optional means that the field is a pointer, is promoted through one, or is tagged omitempty or omitzero.
+	optional bool
 }
 
 // embeddedStruct is a struct whose fields are promoted to the enclosing struct.
 type embeddedStruct struct {
-	typ  reflect.Type
-	path string // prefix of its fields' paths; empty or ending in a dot
+	typ      reflect.Type
+	path     string // prefix of its fields' paths; empty or ending in a dot
+	optional bool   // it is a pointer, or is promoted through one
 }
 
 // jsonFields returns the fields that encoding/json encodes for a struct, including
@@ -68,17 +72,18 @@ func (level *embeddingLevel) addStruct(e embeddedStruct) {
 	for i := range e.typ.NumField() {
 		f := e.typ.Field(i)
 		tag := f.Tag.Get("json")
-		name, _, _ := strings.Cut(tag, ",")
+		name, options, _ := strings.Cut(tag, ",")
 		inner := f.Type
+		optional := e.optional
 		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
+			inner, optional = inner.Elem(), true
 		}
 		isEmbedded := f.Anonymous && inner.Kind() == reflect.Struct
 		if tag == "-" || !f.IsExported() && !isEmbedded {
 			continue
 		}
 		if isEmbedded && name == "" {
-			level.inner = append(level.inner, embeddedStruct{inner, e.path + f.Name + "."})
+			level.inner = append(level.inner, embeddedStruct{inner, e.path + f.Name + ".", optional})
 			continue
 		}
 		jsonName := name
@@ -88,9 +93,12 @@ func (level *embeddingLevel) addStruct(e embeddedStruct) {
 		if level.fields[jsonName] == nil {
 			level.names = append(level.names, jsonName)
 		}
-		level.fields[jsonName] = append(level.fields[jsonName], jsonField{jsonName, e.path + f.Name, f.Type, name != ""})
+		optional = optional || slices.ContainsFunc(strings.Split(options, ","), isOmitOption)
+		level.fields[jsonName] = append(level.fields[jsonName], jsonField{jsonName, e.path + f.Name, f.Type, name != "", optional})
 	}
 }
+
+func isOmitOption(option string) bool { return option == "omitempty" || option == "omitzero" }
 
 // dominant picks the winner among fields with the same name and depth. It returns nil
 // for a tie.

@@ -3,7 +3,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,11 +70,8 @@ func isRaw[T any]() bool {
 	return false
 }
 
-// decode decodes m into a zero T. Raw types need no codec and no allocation. Otherwise
-// a custom codec takes precedence over the built-in ones. defaultType applies if m has
-// no content-type header. If both are empty, protobuf messages are decoded as protobuf
-// and other types as JSON.
-func decode[T any](ctx context.Context, cs *codecs, defaultType string, m *core.Message, into *T) error {
+// decode decodes m into a zero T, as its content-type header says. Raw types need no codec and no allocation.
+func decode[T any](ctx context.Context, cs *codecs, m *core.Message, into *T) error {
 	switch p := any(into).(type) {
 	case *[]byte:
 		*p = m.Payload
@@ -84,7 +80,12 @@ func decode[T any](ctx context.Context, cs *codecs, defaultType string, m *core.
 		*p = *m
 		return nil
 	}
-	contentType := cmp.Or(contentTypeOf(m.Headers), defaultType)
+	return decodeAs(ctx, cs, contentTypeOf(m.Headers), m, into)
+}
+
+// decodeAs decodes m into a zero T that is not raw. A custom codec takes precedence over the built-in ones.
+// If contentType is empty, protobuf messages are decoded as protobuf and other types as JSON.
+func decodeAs[T any](ctx context.Context, cs *codecs, contentType string, m *core.Message, into *T) error {
 	if c := cs.findFor(m, contentType); c != nil {
 		return unmarshal(ctx, c, contentType, m, into)
 	}

@@ -33,7 +33,7 @@ func typed(contentType string, payload []byte) core.Message {
 // read decodes a message as T.
 func read[T any](m core.Message) (T, error) {
 	var v T
-	err := decode(context.Background(), nil, "", &m, &v)
+	err := decode(context.Background(), nil, &m, &v)
 	return v, err
 }
 
@@ -52,7 +52,7 @@ func expectCodec[T any](t *testing.T, cs *codecs, contentType string, v T, want 
 	if got, _ := errors.AsType[codecError](err); got != want {
 		t.Errorf("encoding %T as %q used the codec %q, want %q", v, contentType, got, want)
 	}
-	err = decode(t.Context(), cs, "", new(typed(contentType, nil)), new(T))
+	err = decode(t.Context(), cs, new(typed(contentType, nil)), new(T))
 	if got, _ := errors.AsType[codecError](err); got != want {
 		t.Errorf("decoding %T as %q used the codec %q, want %q", v, contentType, got, want)
 	}
@@ -258,7 +258,7 @@ func TestEveryJSONDecoderGetsUTF8(t *testing.T) {
 	} {
 		for _, cs := range []*codecs{nil, &replaced} {
 			var got string
-			if err := decode(t.Context(), cs, "", &m, &got); err != nil || got != "é" {
+			if err := decode(t.Context(), cs, &m, &got); err != nil || got != "é" {
 				t.Errorf("%q with the codecs %v: got %q, %v", m.Payload, cs, got, err)
 			}
 		}

@@ -5,42 +5,51 @@ package host
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-const (
-	// maxLoggedMembers limits the JSON member names in the warning. A few are enough to recognize an envelope.
-	maxLoggedMembers = 12
-	// maxEnvelopes limits how deep the search for a value goes, because each level reads its bytes again.
-	maxEnvelopes = 4
-)
+// maxListedMembers limits the JSON member names in an error or a warning. A few are enough to recognize an envelope.
+const maxListedMembers = 12
 
-// unmatchedWatch examines JSON that was decoded to an empty value. A JSON decoder accepts null, and
-// an object that has none of a struct's fields. Such an object is undecodable if the fields are in
-// a nested object. Otherwise it gets one warning, because the struct's fields may all be optional.
+var errWholeEvent = errors.New("decode JSON payload: it is a whole CloudEvent, and the handler's type has no field for its data; " +
+	"add the CloudEvents rule to decode the data")
+
+// unmatchedWatch finds JSON that a decoder accepts, although it is not a value of the handler's type:
+// null, an object that has none of a struct's fields, and a whole CloudEvent.
 type unmatchedWatch struct {
 	log     *slog.Logger
 	indexes []int    // the indexes of the struct fields that a decoder can set; empty for a scalar
-	names   [][]byte // the JSON member names that match a field
-	fields  int      // the number of JSON fields; a protobuf field has two names
-	warned  atomic.Bool
+	names   [][]byte // the JSON member names that match a field; empty for a scalar
+	// typeMembers are the members in which TypeField can find the type.
+	typeMembers []string
+	// needsMatch means that an object without any of the fields is undecodable. Otherwise it gets one warning.
+	needsMatch    bool
+	refusesEvents bool // the struct has no field that shows that it is meant for a whole CloudEvent
+	warned        atomic.Bool
+	readers       sync.Pool // holds values of type *memberReader
 }
 
 // newUnmatchedWatch returns nil unless t is a scalar, a struct that is decoded field by field, or a
 // pointer to either. Slices and maps are not examined, because Go encodes their nil values as null.
-func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedWatch {
+// typeField is the path of the TypeField rule, or empty.
+func newUnmatchedWatch(t reflect.Type, cs *codecs, typeField string, log *slog.Logger) *unmatchedWatch {
 	w := &unmatchedWatch{log: log.With("go_type", t.String())}
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -48,7 +57,7 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 	switch k := t.Kind(); {
 	case k == reflect.Slice, k == reflect.Map, k == reflect.Interface:
 		return nil
-	case t == reflect.TypeFor[core.Message](), reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case t == reflect.TypeFor[core.Message](), decodesItself(t):
 		return nil
 	case k != reflect.Struct:
 		return w
@@ -62,8 +71,8 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 	case !isProtobuf:
 		for _, f := range jsonFields(t) {
 			w.names = append(w.names, []byte(f.name))
+			w.needsMatch = w.needsMatch || !f.optional
 		}
-		w.fields = len(w.names)
 	case cs.fetchSchemas() && len(w.indexes) > 0:
 		// Only a codec with schemas needs the check, because plain protobuf decoding rejects unknown members.
 		// A dynamic message is skipped, because it has no exported fields.
@@ -71,12 +80,34 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 		for i := range fields.Len() {
 			w.names = append(w.names, []byte(fields.Get(i).JSONName()), []byte(fields.Get(i).TextName()))
 		}
-		w.fields = fields.Len()
 	}
-	if w.fields == 0 {
+	if len(w.names) == 0 {
 		return nil
 	}
+	if typeField != "" {
+		outermost, _, _ := strings.Cut(typeField, ".")
+		w.typeMembers = []string{typeField, outermost}
+		w.needsMatch = false // the member counts as a match, and every routed object has it
+	}
+	isEventField := func(name string) bool { return w.matches([]byte(name)) }
+	w.refusesEvents = !slices.ContainsFunc([]string{"data", "data_base64", "source", "specversion"}, isEventField) &&
+		cs.find(cloudevent.StructuredType) == nil
 	return w
+}
+
+func decodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]())
+}
+
+// checkEvent returns an error for a whole CloudEvent, whose attributes could pass for fields such as ID
+// and Time. It runs for every message, so it must be fast. w may be nil.
+func (w *unmatchedWatch) checkEvent(contentType string) error {
+	const shortest = len(cloudevent.StructuredType)
+	if w != nil && w.refusesEvents && len(contentType) >= shortest && cloudevent.MediaType(contentType) == cloudevent.StructuredType {
+		return errWholeEvent
+	}
+	return nil
 }
 
 // suspects reports whether a decoded value is empty. It runs for every message, so it must be fast.
@@ -100,118 +131,77 @@ func (w *unmatchedWatch) suspects(pointer any) bool {
 	return true
 }
 
-// check returns an error if text is a JSON object in which only a nested object has the fields. It
-// logs the warning for any other object with members, none of which matches a field.
+// check returns an error, or logs the warning, if text is a JSON object that has members, none of
+// which matches a field.
 //
 // Most empty values are legitimate, as in {"count":0}, so check does not allocate for them.
 func (w *unmatchedWatch) check(text []byte, typeName string) error {
-	if w.fields == 0 {
-		return nil
-	}
-	found := w.search(text, 0)
-	if found.matched > 0 || found.members == 0 || found.path == "" && w.warned.Load() {
+	if len(w.names) == 0 || !w.needsMatch && w.warned.Load() || !w.isUnmatched(text) {
 		return nil
 	}
 	var object map[string]json.RawMessage
 	if json.Unmarshal(text, &object) != nil {
 		return nil //nolint:nilerr // the payload is in another format, which its codec has accepted
 	}
-	if found.path != "" {
-		return fmt.Errorf("decode JSON payload of %d bytes: the fields of the handler's type are inside the member %q; decode a struct with a field for that member",
-			len(text), errtext.OneLine(found.path, errtext.Short))
+	names := slices.Sorted(maps.Keys(object))
+	members := errtext.OneLine(strings.Join(names[:min(len(names), maxListedMembers)], ", "), errtext.Short)
+	if w.needsMatch {
+		return fmt.Errorf("decode JSON payload of %d bytes: none of its members (%s) matches a field of the handler's type; "+
+			"correct the json tags, or decode the envelope if it has one; to accept such objects, make every field a pointer or tag it omitempty",
+			len(text), members)
 	}
 	if !w.warned.Swap(true) {
-		w.warn(slices.Sorted(maps.Keys(object)), typeName)
+		w.warn(members, typeName)
 	}
 	return nil
 }
 
-func (w *unmatchedWatch) warn(members []string, typeName string) {
+func (w *unmatchedWatch) warn(members, typeName string) {
 	log := w.log
 	if typeName != "" {
 		log = log.With("type", errtext.OneLine(typeName, errtext.Short))
 	}
 	log.Warn("no member of the JSON object matches a field, so the handler gets an empty value", "code", fate.LogDecode.String(),
-		"members", errtext.OneLine(strings.Join(members[:min(len(members), maxLoggedMembers)], ", "), errtext.Short),
+		"members", members,
 		"fix", "if the value is in an envelope, decode a struct with a field for that member, such as Payload or Message; otherwise correct the json tags")
 }
 
-// objectMatch describes how a JSON object fits a struct.
-type objectMatch struct {
-	members int    // the number of members
-	matched int    // the number of members that match a field
-	path    string // the member names, joined with dots, that lead to a nested object with the fields
+// memberReader reads JSON in place.
+type memberReader struct {
+	text    bytes.Buffer
+	decoder jsontext.Decoder
+	name    []byte
 }
 
-// search compares a JSON object with the fields. depth is the number of objects around it. At depth
-// 0 it stops at the first match. Text that is not an object has no members.
-//
-// A nested object has the fields if it has all of them, or some of them and nothing else. One name
-// in common with an unrelated object, such as "id", is not enough. Arrays are not searched, because
-// they hold a value's parts more often than the value.
-func (w *unmatchedWatch) search(text []byte, depth int) (found objectMatch) {
-	rest, isObject := bytes.CutPrefix(bytes.TrimSpace(text), []byte("{"))
-	for isObject && len(rest) > 0 {
-		var name, value []byte
-		name, value, rest = cutJSONMember(rest)
-		if name == nil {
-			break
-		}
-		found.members++
-		switch {
-		case w.matches(name):
-			found.matched++
-			if depth == 0 {
-				return found
-			}
-		case found.path == "" && depth < maxEnvelopes:
-			inner := w.search(value, depth+1)
-			if inner.matched > 0 && inner.matched >= min(w.fields, inner.members) {
-				found.path = string(name)
-			} else if inner.path != "" {
-				found.path = string(name) + "." + inner.path
-			}
-		}
+// isUnmatched reports whether text is an object with members other than the type's, none of which matches
+// a field. It stops at the first match.
+func (w *unmatchedWatch) isUnmatched(text []byte) bool {
+	r, ok := w.readers.Get().(*memberReader)
+	if !ok {
+		r = new(memberReader)
 	}
-	return found
+	defer w.readers.Put(r)
+	r.text = *bytes.NewBuffer(text)
+	d := &r.decoder
+	d.Reset(&r.text, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // as encoding/json does
+	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
+		return false
+	}
+	hasOthers := false
+	for d.PeekKind() == '"' {
+		quoted, err := d.ReadValue()
+		if err != nil {
+			return false
+		}
+		r.name, _ = jsontext.AppendUnquote(r.name[:0], quoted) // it replaces invalid characters, as encoding/json does
+		if w.matches(r.name) || d.SkipValue() != nil {
+			return false
+		}
+		hasOthers = hasOthers || !slices.ContainsFunc(w.typeMembers, func(name string) bool { return name == string(r.name) })
+	}
+	return hasOthers
 }
 
 func (w *unmatchedWatch) matches(member []byte) bool {
 	return slices.ContainsFunc(w.names, func(name []byte) bool { return bytes.EqualFold(name, member) })
-}
-
-// cutJSONMember returns the first member of text, which follows an object's opening brace or one of
-// its commas. name is nil if there is none. Unlike encoding/json, it neither validates nor copies.
-func cutJSONMember(text []byte) (name, value, rest []byte) {
-	start, depth := 0, 0
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '"':
-			for i++; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
-		case c == ':' && name == nil:
-			name = unquoteJSON(bytes.TrimSpace(text[:i]))
-			start = i + 1
-		case c == '{', c == '[':
-			depth++
-		case depth == 0 && (c == ',' || c == '}'):
-			return name, text[start:i], text[i+1:]
-		case c == '}', c == ']':
-			depth--
-		}
-	}
-	return nil, nil, nil
-}
-
-// unquoteJSON returns the content of a JSON string. It allocates only if the string has escapes.
-func unquoteJSON(quoted []byte) []byte {
-	if len(quoted) >= 2 && bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	var s string
-	_ = json.Unmarshal(quoted, &s) // an invalid name matches no field
-	return []byte(s)
 }

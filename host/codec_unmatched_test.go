@@ -9,21 +9,21 @@ import (
 	"testing"
 )
 
-// The search reads payloads of any format without validating them.
-func FuzzUnmatchedSearchCountsTheMembersOfAnObject(f *testing.F) {
-	for _, text := range []string{`{}`, `{"":1}`, ` {"a" : [1,{"b":"]"}], "c\\":{"id":1} } `, `{:,"\`, `{"a":]]},`} {
+// The check also gets payloads that a codec of another format has accepted.
+func FuzzUnmatchedObjectHasMembersButNoField(f *testing.F) {
+	for _, text := range []string{`{}`, `{"":1}`, ` {"a" : [1,{"b":"]"}], "c\\":{"id":1} } `, `{"a":1,"a":2,"\u0049d":0}`, `{:,"\`, `{"a":]]},`} {
 		f.Add([]byte(text))
 	}
-	w := newUnmatchedWatch(reflect.TypeFor[bill](), new(codecs), slog.Default())
+	w := newUnmatchedWatch(reflect.TypeFor[bill](), new(codecs), "", slog.Default())
 	f.Fuzz(func(t *testing.T, text []byte) {
-		found := w.search(text, 1)
-		var object map[string]json.RawMessage
-		if json.Unmarshal(text, &object) != nil {
-			return
-		}
-		// A map counts a repeated name once.
-		if found.members < len(object) || found.members > 0 && len(object) == 0 {
-			t.Errorf("got %d members, want %d", found.members, len(object))
+		got := w.check(text, "") != nil
+		var (
+			object map[string]json.RawMessage
+			fields struct{ ID, Paid json.RawMessage }
+		)
+		isObject := json.Unmarshal(text, &object) == nil && json.Unmarshal(text, &fields) == nil
+		if want := isObject && len(object) > 0 && fields.ID == nil && fields.Paid == nil; got != want {
+			t.Errorf("got an error: %v, want %v", got, want)
 		}
 	})
 }

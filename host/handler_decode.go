@@ -62,9 +62,21 @@ func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 
 func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {
 	encoded, c := &m.e.delivery.Message, m.e.content
-	null := c.isNull(encoded) && !isRaw[T]()
-	if null && (r.rules.allowNull || r.rules.strictDecoding && encoded.IsNull()) {
+	switch raw := any(&m.Value).(type) {
+	case *[]byte:
+		*raw = c.payload(encoded)
+		return nil
+	case *core.Message:
+		*raw = c.unwrap(encoded)
+		return nil
+	}
+	null := c.isNull(encoded)
+	if null && (r.rules.allowNull || encoded.IsNull()) {
 		return r.checkNull()
+	}
+	contentType := c.contentType(encoded, r.rules.contentType)
+	if err := r.unmatched.checkEvent(contentType); err != nil && !c.isEvent() {
+		return err
 	}
 	if reference, ok := r.schemaOf(encoded, c); ok {
 		err := fill(&m.Value, func(v any) error { return r.codecs.transport.DecodeWith(ctx, reference, encoded.Payload, v) })
@@ -72,17 +84,11 @@ func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {
 			return err
 		}
 	}
-	defaultType := r.rules.contentType
 	if c.isEvent() {
-		if whole, ok := any(&m.Value).(*core.Message); ok {
-			*whole = c.unwrap(encoded)
-			return nil
-		}
-		defaultType = c.contentType(encoded, defaultType)
 		encoded = c.dataOnly(encoded)
 	}
-	// An empty payload is valid in some formats, such as protobuf.
-	err := decode(ctx, r.codecs, defaultType, encoded, &m.Value)
+	// An event without data is valid in some formats, such as protobuf.
+	err := decodeAs(ctx, r.codecs, contentType, encoded, &m.Value)
 	if err != nil && null {
 		return errNull
 	}
@@ -92,7 +98,7 @@ func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {
 // schemaOf returns m's [core.SchemaHeader] if that schema is needed to decode m's value. It returns
 // false for a structured CloudEvent, whose schema describes only the envelope.
 func (r *runner[T]) schemaOf(m *core.Message, c *content) (reference string, ok bool) {
-	if r.codecs == nil || r.codecs.transport == nil || isRaw[T]() || c.isStructured() {
+	if r.codecs == nil || r.codecs.transport == nil || c.isStructured() {
 		return "", false
 	}
 	return lookupHeader(m.Headers, core.SchemaHeader)

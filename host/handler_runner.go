@@ -41,7 +41,7 @@ type runner[T any] struct {
 
 func (r *runner[T]) bind(s *servedSubscription) {
 	r.outcomeMapper.bind(s)
-	r.unmatched = newUnmatchedWatch(reflect.TypeFor[T](), r.codecs, s.endpoint.log.With("subscription", s.config.name))
+	r.unmatched = newUnmatchedWatch(reflect.TypeFor[T](), r.codecs, r.rules.typeField, s.endpoint.log.With("subscription", s.config.name))
 }
 
 func (r *runner[T]) batch() *dispatch.Batch { return nil }

@@ -92,7 +92,7 @@ func Request[In, Out any](ctx context.Context, h *Host, d core.Destination, v In
 	}
 	reply, maybeSent, err := req.roundTrip(ctx, req.bound.outgoing(&m))
 	if err == nil {
-		err = decode(ctx, &h.options.codecs, "", &reply, &out)
+		err = decode(ctx, &h.options.codecs, &reply, &out)
 	}
 	if err != nil {
 		return out, req.wrapError(err, maybeSent)

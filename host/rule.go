@@ -193,8 +193,13 @@ func OnPanic(r Reaction) Rule {
 // is [AsDeadLetter]. Under [Lossy] it is [AsDrop], except with [HandleTypes], [CloudEvents]
 // or a schema registry. The failure is always logged, and the handler is not called.
 //
-// A JSON object is undecodable if the handler's struct has its fields only in a nested object, as in
-// an envelope. So is null for a struct or a scalar, unless you add [AllowNull].
+// This JSON is undecodable too:
+//   - An object that has members, none of which matches a field of the handler's struct. The member of
+//     [TypeField] counts as a match. If every field is a pointer, or is tagged omitempty or omitzero, the
+//     handler gets an empty value instead, with one warning.
+//   - A payload of type application/cloudevents+json without [CloudEvents], unless the struct has a
+//     field for data, data_base64, source or specversion.
+//   - null for a struct or a scalar, unless you add [AllowNull].
 func OnUndecodable(r Reaction) Rule {
 	return Rule{"OnUndecodable", caller(), func(s *ruleSet) *problem {
 		s.onUndecodable = r

@@ -16,14 +16,14 @@ type decodeRules struct {
 	cloudEvents bool
 	allowNull   bool
 	// strictDecoding is set with HandleTypes, CloudEvents or a schema registry. Undecodable
-	// messages are then dead-lettered by default, and no tombstone reaches a codec.
+	// messages are then dead-lettered by default.
 	strictDecoding bool
 }
 
 // AllowNull delivers messages without a value to typed handlers: tombstones, the JSON payload
 // null, and CloudEvents without data. Their [Message.Value] is the zero value, and
-// [Message.IsNull] is true. Without the rule they are undecodable, unless the codec accepts an
-// empty payload.
+// [Message.IsNull] is true. Without the rule they are undecodable, except an event without data
+// whose codec accepts an empty payload.
 //
 // A JSON null is an ordinary value for a slice, a map, an interface, a struct without JSON fields,
 // and a type with an UnmarshalJSON method. It needs no rule there, and IsNull is false.

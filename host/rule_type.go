@@ -20,7 +20,8 @@ var routerRules = []string{"TypeHeader", "TypeField", "TypeFunc", "IgnoreUnknown
 type typeRules struct {
 	// typeOf returns either a type or an error. It is nil unless a rule says where the type is.
 	typeOf        func(ctx context.Context, m *core.Message, c *content, defaultContentType string) (string, error)
-	listsTypes    bool // the result of typeOf may be a list
+	typeField     string // the path passed to TypeField, or empty
+	listsTypes    bool   // the result of typeOf may be a list
 	ignoreUnknown bool
 }
 
@@ -51,7 +52,7 @@ func TypeHeader(name string) Rule {
 // parsed twice, so a header is faster.
 func TypeField(path string) Rule {
 	return Rule{"TypeField", caller(), func(s *ruleSet) *problem {
-		s.listsTypes = true
+		s.listsTypes, s.typeField = true, path
 		s.typeOf = func(_ context.Context, m *core.Message, c *content, defaultContentType string) (string, error) {
 			text, err := c.jsonText(m, defaultContentType)
 			if err != nil {

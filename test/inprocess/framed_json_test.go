@@ -21,7 +21,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-type sourceFile struct{ FileName string }
+// sourceFile has only an optional field, like a protobuf message.
+type sourceFile struct {
+	FileName string `json:",omitempty"`
+}
 
 func (f sourceFile) GetFileName() string { return f.FileName }
 
@@ -56,10 +59,10 @@ func testFramedJSON[T interface{ GetFileName() string }](t *testing.T) {
 	for _, body := range []string{"\ufeff" + `{"fileName":"é"}`, "{\"fileName\":\"\xe9\"}", `{"fileName":""}`, `{"payload":{"fileName":"a"}}`} {
 		broker.Handled(t, "files", hosttest.Text(frame+body))
 	}
-	if diff := cmp.Diff([]string{"é", ""}, got); diff != "" {
+	if diff := cmp.Diff([]string{"é", "", ""}, got); diff != "" {
 		t.Errorf("values (-want +got):\n%s", diff)
 	}
-	for _, want := range []string{"not valid UTF-8", "inside the member"} {
+	for _, want := range []string{"not valid UTF-8", "no member of the JSON object matches"} {
 		if len(log.Lines(want)) != 1 {
 			t.Errorf("got the records %q, want one with %q", log.Lines("L-DEC"), want)
 		}

@@ -30,60 +30,101 @@ func handlerOf[T any](rules ...host.Rule) func(*rig.Local) {
 	return func(r *rig.Local) { host.Handle(r.Declare(), rig.Recorded[T](r), rules...) }
 }
 
-func TestValueInAnEnvelopeIsUndecodable(t *testing.T) {
-	type id struct{ ID int }
-	type order struct {
+// optionalItem is a struct whose fields are all optional.
+type optionalItem struct {
+	Item string `json:"item,omitempty"`
+}
+
+func TestObjectWithNoneOfTheFieldsIsUndecodable(t *testing.T) {
+	type order struct{ ID, Address string }
+	type partlyOptional struct {
 		ID     int
-		Coupon string
+		Coupon *string
 	}
 	for name, tt := range map[string]struct {
 		register func(*rig.Local)
 		m        hosttest.Message
-		member   string
+		members  string
 	}{
-		"struct":           {handlerOf[id](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
-		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped), "payload"},
-		"event":            {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped), "payload"},
-		"more members":     {handlerOf[id](), hosttest.Text(`{"a":"\"}\\", "data": {"b":1e999, "id" : 1}}`), "data"},
-		"an omitted field": {handlerOf[order](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
-		"two envelopes":    {handlerOf[id](), hosttest.Text(`{"detail":{"data":{"ID":1}}}`), "detail.data"},
-		"escaped name":     {handlerOf[id](), hosttest.Text(`{"payload":{"\u0049D":1}}`), "payload"},
+		"SNS envelope":     {handlerOf[order](), hosttest.Text(`{"Type":"Notification","Message":"{\"ID\":\"7\"}"}`), "Message, Type"},
+		"list of records":  {handlerOf[order](), hosttest.Text(`{"Records":[{"ID":"7"}]}`), "Records"},
+		"other names":      {handlerOf[order](), hosttest.Text(`{"order_id":"7","n":1e999,"n":2}`), "n, order_id"},
+		"a required field": {handlerOf[partlyOptional](), hosttest.Text(`{"payload":{"ID":1}}`), "payload"},
+		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + enveloped), "payload, schema"},
+		"event":            {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", enveloped), "payload, schema"},
+		"routed by header": {func(r *rig.Local) { r.RouteOrders(host.TypeHeader("type")) }, ofType("placed", `{"type":"placed"}`), "type"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
 				tt.register(r)
 				r.Expect("[] []", r.HandleAll(tt.m), r.Log.Lines(noMatch))
-				r.ExpectLetter(`inside the member "` + tt.member + `"`)
+				r.ExpectLetter("none of its members (" + tt.members + ")")
+				r.ExpectLetter("omitempty")
 			})
 		})
 	}
 }
 
-func TestEnvelopeIsUndecodableAfterTheWarning(t *testing.T) {
-	withJournal(t, func(r *rig.Local) {
-		handlerOf[rig.OrderPlaced]()(r)
-		r.Expect("1 1", len(r.HandleAll(hosttest.Text(unrelated), hosttest.Text(enveloped))), len(r.Log.Lines(noMatch)))
-		r.ExpectLetter(`inside the member "payload"`)
-	})
+func TestStructOfOptionalFieldsGetsNoDeadLetters(t *testing.T) {
+	type Contact struct{ Email string }
+	type pointers struct{ Email, Phone *string }
+	type tagged struct {
+		Email string `json:"email,omitempty"`
+		Age   int    `json:",string,omitzero"`
+	}
+	for name, register := range map[string]func(*rig.Local){
+		"pointers":         handlerOf[pointers](),
+		"tags":             handlerOf[tagged](),
+		"embedded pointer": handlerOf[struct{ *Contact }](),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *rig.Local) {
+				register(r)
+				m := hosttest.Text(`{"user":5,"changed_by":{"email":"a@example.com"}}`)
+				r.Expect("2 0", len(r.HandleAll(m, m)), len(r.Store.Letters()))
+			})
+		})
+	}
 }
 
-func TestStructOfOptionalFieldsGetsNoDeadLetters(t *testing.T) {
-	type coupon struct{ Coupon string }
-	type gift struct{ Coupon, Name string }
-	for payload, register := range map[string]func(*rig.Local){
-		`{"id":1}`:                                 handlerOf[coupon](),
-		`{"id":1,"customer":{}}`:                   handlerOf[coupon](),
-		`{"id":1,"customer":{"kind":"coupon"}}`:    handlerOf[coupon](),
-		`{"id":1,"items":[{"coupon":"a"}]}`:        handlerOf[coupon](),
-		`{"last":{"coupon":"a"},"coupon":null}`:    handlerOf[coupon](),
-		`{"last":{"coupon":"a"},"\u0063oupon":""}`: handlerOf[coupon](),
-		`{"customer":{"id":1,"name":"Ada"}}`:       handlerOf[gift](),
+func TestMemberOfTypeFieldCountsAsAMatch(t *testing.T) {
+	for payload, tt := range map[string]struct{ path, handledAndWarned string }{
+		`{"type":"placed"}`:          {"type", "1 0"},
+		`{"meta":{"type":"placed"}}`: {"meta.type", "1 0"},
+		`{"@odata.type":"placed"}`:   {"@odata.type", "1 0"},
+		`{"type":"placed","at":1}`:   {"type", "1 1"},
 	} {
 		t.Run(payload, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
+				r.RouteOrders(host.TypeField(tt.path))
+				r.Expect(tt.handledAndWarned, len(r.HandleAll(hosttest.Text(payload))), len(r.Log.Lines(noMatch)))
+			})
+		})
+	}
+}
+
+func TestWholeEventNeedsTheRuleOrAFieldForIt(t *testing.T) {
+	type order struct{ ID, Item string }
+	event := structuredEvent("event-1", "x", `{"id":"7","item":"bread"}`)
+	for _, contentType := range []string{"application/cloudevents+json", "Application/CloudEvents+JSON; charset=utf-8"} {
+		withJournal(t, func(r *rig.Local) {
+			handlerOf[order]()(r)
+			r.Expect("[]", r.HandleAll(event.With("content-type", contentType)))
+			r.ExpectLetter("add the CloudEvents rule")
+		})
+	}
+	for name, register := range map[string]func(*rig.Local){
+		"rule":        handlerOf[order](host.CloudEvents()),
+		"data":        handlerOf[struct{ Data order }](),
+		"source":      handlerOf[struct{ ID, Source string }](),
+		"specversion": handlerOf[struct{ ID, SpecVersion string }](),
+		"map":         handlerOf[map[string]any](),
+		"own decoder": handlerOf[ownDecoder](),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJournal(t, func(r *rig.Local) {
 				register(r)
-				m := hosttest.Text(payload)
-				r.Expect("2 0", len(r.HandleAll(m, m)), len(r.Store.Letters()))
+				r.Expect("1", len(r.HandleAll(event.With("content-type", "application/cloudevents+json"))))
 			})
 		})
 	}
@@ -116,23 +157,23 @@ func TestJSONNullNeedsAllowNull(t *testing.T) {
 
 func TestUnmatchedJSONIsLoggedOnce(t *testing.T) {
 	batch := func(r *rig.Local) {
-		host.HandleBatch(r.Declare(), 2, time.Second, func(context.Context, []*host.Message[rig.OrderPlaced]) []error { return nil })
+		host.HandleBatch(r.Declare(), 2, time.Second, func(context.Context, []*host.Message[optionalItem]) []error { return nil })
 	}
 	for name, tt := range map[string]struct {
 		register func(*rig.Local)
 		m        hosttest.Message
 	}{
-		"struct":           {handlerOf[rig.OrderPlaced](), hosttest.Text(unrelated)},
-		"pointer":          {handlerOf[*rig.OrderPlaced](), hosttest.Text("\ufeff" + unrelated)},
+		"struct":           {handlerOf[optionalItem](), hosttest.Text(unrelated)},
+		"pointer":          {handlerOf[*optionalItem](), hosttest.Text("\ufeff" + unrelated)},
 		"batch":            {batch, hosttest.Text(unrelated)},
-		"binary event":     {handlerOf[rig.OrderPlaced](host.CloudEvents()), binaryEvent("1", "x", unrelated)},
-		"structured event": {handlerOf[rig.OrderPlaced](host.CloudEvents()), structuredEvent("1", "x", unrelated)},
+		"binary event":     {handlerOf[optionalItem](host.CloudEvents()), binaryEvent("1", "x", unrelated)},
+		"structured event": {handlerOf[optionalItem](host.CloudEvents()), structuredEvent("1", "x", unrelated)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {
 				tt.register(r)
 				r.HandleAll(tt.m, tt.m)
-				r.Expect("1", len(r.Log.Lines("WARN", noMatch, "L-DEC", "subscription=orders", "OrderPlaced", `members="payload, schema"`)))
+				r.Expect("1", len(r.Log.Lines("WARN", noMatch, "L-DEC", "subscription=orders", "optionalItem", `members="payload, schema"`)))
 			})
 		})
 	}
@@ -140,7 +181,9 @@ func TestUnmatchedJSONIsLoggedOnce(t *testing.T) {
 
 func TestUnmatchedJSONIsLoggedForEachRoutedType(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
-		r.RouteOrders(host.TypeHeader("type"))
+		types := host.HandleTypes(r.Declare(), host.TypeHeader("type"))
+		host.On(types, "placed", rig.Recorded[optionalItem](r))
+		host.On(types, "cancelled", rig.Recorded[optionalItem](r))
 		r.HandleAll(ofType("placed", unrelated), ofType("cancelled", unrelated), ofType("placed", unrelated))
 		r.Expect("1 1", len(r.Log.Lines(noMatch, "type=placed")), len(r.Log.Lines(noMatch, "type=cancelled")))
 	})

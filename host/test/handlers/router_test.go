@@ -160,6 +160,9 @@ func TestTombstoneNeedsAllowNull(t *testing.T) {
 	single := func(r *rig.Local, rules ...host.Rule) {
 		host.Handle(r.Declare(), rig.Recorded[*rig.OrderPlaced](r), rules...)
 	}
+	protobuf := func(r *rig.Local, rules ...host.Rule) {
+		host.Handle(r.Declare(), rig.Recorded[*wrapperspb.StringValue](r), rules...)
+	}
 	routed := func(r *rig.Local, rules ...host.Rule) {
 		orders := r.RouteOrders(rules...)
 		host.On(orders, "null", rig.Recorded[struct{}](r))
@@ -172,6 +175,8 @@ func TestTombstoneNeedsAllowNull(t *testing.T) {
 		want    string
 	}{
 		"one handler":        {single, host.Rule{}, null, "[<nil>(null)]"},
+		"protobuf":           {protobuf, host.Rule{}, null, "[<nil>(null)]"},
+		"labelled protobuf":  {protobuf, host.Rule{}, null.With("content-type", "application/x-protobuf"), "[<nil>(null)]"},
 		"without a type":     {routed, host.TypeField("op"), null, "[null{}(null)]"},
 		"with a type":        {routed, host.TypeHeader("type"), null.With("type", "proto"), "[proto<nil>(null)]"},
 		"among events":       {routed, host.CloudEvents(), null, "[null{}(null)]"},

@@ -41,7 +41,7 @@ func decode(m core.Message, verbatim bool) (e Event, data []byte, err error) {
 	if !verbatim {
 		contentType, spring = Unquote(contentType), springEncodingOf(m.Headers, style)
 	}
-	switch declared := MediaType(contentType) == structuredType; {
+	switch declared := MediaType(contentType) == StructuredType; {
 	case !declared && isEventFormat(contentType):
 		err = fmt.Errorf("its format %.80q is not supported; the producer must send single events, in binary mode or as JSON", contentType)
 	case !declared && style != noAttributes:
@@ -83,7 +83,7 @@ func (e *Event) Encode(m core.Message, prefix string, to *core.Publishing) (core
 	m.Headers = withoutAttributes(m.Headers)
 	// A header would make a file or pipe wrap the event in an envelope, which other programs cannot read.
 	if to.Headers == core.HeadersNativeText || to.Headers == core.HeadersNativeBytes {
-		m.Headers = append(m.Headers, core.Header{Name: headerContentType, Value: []byte(structuredType)})
+		m.Headers = append(m.Headers, core.Header{Name: headerContentType, Value: []byte(StructuredType)})
 	}
 	var err error
 	m.Payload, err = e.structured(m.Payload)

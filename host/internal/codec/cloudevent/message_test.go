@@ -72,7 +72,7 @@ func TestMalformedEventsNameTheirFault(t *testing.T) {
 	for want, m := range map[string]core.Message{
 		`specversion is "0.3"`:   message("ce_specversion=0.3", ""),
 		"no source":              message("ce_specversion=1.0 ce_id=1", ""),
-		"no specversion":         message("content-type="+structuredType, "{}"),
+		"no specversion":         message("content-type="+StructuredType, "{}"),
 		"send single events":     message("content-type=application/cloudevents-batch+json", "[]"),
 		"not a JSON object":      message("", required),
 		"exceeded max depth":     message("", required+`,"data":`+strings.Repeat("[", 20000)),

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	structuredType = "application/cloudevents+json"
+	// StructuredType is the content type of a whole event in JSON.
+	StructuredType = "application/cloudevents+json"
 	// impliedType is the content type of a structured event's data, unless the event names one.
 	impliedType = "application/json"
 )
