@@ -143,7 +143,8 @@ func TestErrorNamesTheLimitThatAReplyExceeds(t *testing.T) {
 func TestRequestEncoding(t *testing.T) {
 	for value, want := range map[string]string{
 		"":     `"headers":{"k":""},"payload":""}`,
-		"é\n":  `"headers":{"k":"é\n"},"payload":"é\n"}`,
+		"é\n":  `"headers":{"k":"\u00e9\n"},"payload":"\u00e9\n"}`,
+		"\\😀a": `"headers":{"k":"\\\ud83d\ude00a"},"payload":"\\\ud83d\ude00a"}`,
 		"\xff": `"headers":{},"headers_base64":{"k":"/w=="},"payload_base64":"/w=="}`,
 	} {
 		in := input(value)
@@ -176,6 +177,8 @@ func TestReplyDecoding(t *testing.T) {
 		`{"id":"a","headers":{"a":["1"]}}`:                                     "a header's value must be",
 		`{"id":"a","error":{}}`:                                                "replied retry: {}",
 		`{"id":"a","error":{"code":7},"outcome":"dead_letter"}`:                `replied dead_letter: {"code":7}`,
+		`{"id":"a","outcome":"ack","delay":"1h"}`:                              "an ack cannot have a delay",
+		`{"id":"a","outcome":"ack","delay":"0s","payload":"x"}`:                "<x>",
 		`{"id":"a","delay":5}`:                                                 `delay must be a string with a unit`,
 		`{"id":"a","headers":{"b":null,"a":""},"headers_base64":{"c":"/w=="}}`: `no payload a="" b removed c="\xff"`,
 	} {

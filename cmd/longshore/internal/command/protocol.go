@@ -5,11 +5,13 @@ package command
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
@@ -55,7 +57,28 @@ func encodeRequest(id string, in Input) []byte {
 		r.PayloadBase64 = p
 	}
 	line, _ := json.Marshal(r) // cannot fail for these types
-	return append(line, '\n')
+	return append(toASCII(line), '\n')
+}
+
+// toASCII replaces the other characters in JSON with escapes. A worker may read its input in the
+// system's code page, as Python does on Windows.
+func toASCII(text []byte) []byte {
+	first := slices.IndexFunc(text, func(c byte) bool { return c >= utf8.RuneSelf })
+	if first < 0 {
+		return text
+	}
+	out := append(make([]byte, 0, 2*len(text)), text[:first]...)
+	for _, r := range string(text[first:]) {
+		if r < utf8.RuneSelf {
+			out = append(out, byte(r))
+			continue
+		}
+		var units [2]uint16
+		for _, unit := range utf16.AppendRune(units[:0], r) {
+			out = hex.AppendEncode(append(out, `\u`...), []byte{byte(unit >> 8), byte(unit)})
+		}
+	}
+	return out
 }
 
 // reply is the line that a persistent command writes.
@@ -104,6 +127,9 @@ func decodeReply(text []byte) (core.Message, error) {
 	case err != nil:
 		return core.Message{}, invalidReply("%s; the fields are id, outcome, error, delay, headers, headers_base64, payload and payload_base64",
 			term.Escape(err.Error(), maxLineBytes))
+	case r.Outcome == "ack" && r.Delay != nil && *r.Delay > 0:
+		return core.Message{}, invalidReply("an ack cannot have a delay; to handle the message later, reply with the outcome snooze; " +
+			"to schedule its output, publish it from a Go handler with host.WithDelay")
 	case r.Outcome == "ack" || r.Outcome == "" && r.Error == "" && r.Delay == nil:
 		payload, err := r.payload()
 		return core.Message{Headers: r.headers(), Payload: payload}, err
