@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/webhook"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
@@ -55,7 +56,7 @@ func (r *replyOutput) ReplaceHeaders(headers ...core.Header) {
 // writeOutput decides which messages result from out, the output of handler h for the message in.
 // The host then decides which of them are tombstones; see [host.Message.Replace].
 func writeOutput(to output, h config.Handler, in, out core.Message) error {
-	to.ReplaceHeaders(out.Headers...)
+	to.ReplaceHeaders(outputHeaders(in, out)...)
 	if forwardsNothing(h, in, out) {
 		to.ReplaceAll()
 		return nil
@@ -70,6 +71,16 @@ func writeOutput(to output, h config.Handler, in, out core.Message) error {
 	}
 	to.ReplaceAll(payloads...)
 	return nil
+}
+
+// outputHeaders returns the handler's changes to the headers. Output that differs from a compressed input
+// loses the content-encoding header, unless the handler sets it.
+func outputHeaders(in, out core.Message) core.Headers {
+	isCompressed := webhook.Compressions(in.Headers.Value(webhook.EncodingHeader)) != ""
+	if !isCompressed || out.Headers.Has(webhook.EncodingHeader) || bytes.Equal(out.Payload, in.Payload) {
+		return out.Headers
+	}
+	return append(out.Headers, core.Header{Name: webhook.EncodingHeader})
 }
 
 // forwardsNothing reports whether a handler chose to have no output, as opposed to empty output.

@@ -5,8 +5,13 @@
 package service
 
 import (
+	"compress/gzip"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +74,40 @@ func TestSilentCommandForwardsNothing(t *testing.T) {
 			got := forwarded(t, tt.handler, hosttest.Text(tt.input))
 			if diff := cmp.Diff(got, tt.want); diff != "" {
 				t.Errorf("forwarded (-got +want):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestForwardedContentEncodingDescribesTheOutput(t *testing.T) {
+	const plain = `{"id":7}`
+	var compressed strings.Builder
+	w := gzip.NewWriter(&compressed)
+	io.WriteString(w, plain)
+	w.Close()
+	gzipped := compressed.String()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Encoding", r.URL.Query().Get("encoding"))
+		fmt.Fprintf(w, "got %q", r.Header.Values("Content-Encoding"))
+	}))
+	defer server.Close()
+	post := func(query string) string { return fmt.Sprintf("http: {url: %q}", server.URL+query) }
+	for _, tt := range []struct{ name, handler, encoding, wantPayload, wantEncoding string }{
+		{"decompressed", shellHandler("gzip -dc", ""), "gzip", plain, ""},
+		{"unchanged", shellHandler("cat", ""), "gzip", gzipped, "gzip"},
+		{"set by the command", shellHandler("echo content-encoding: br >&3; printf x", ""), "gzip", "x", "br"},
+		{"worker", workerHandler(`*) reply ',"payload":"x"';;`), "ZSTD", "x", ""},
+		{"HTTP", post(""), "gzip", `got ["gzip"]`, ""},
+		{"HTTP with a charset too", post(""), "gzip:UTF-8", `got ["gzip"]`, ""},
+		{"HTTP with only a charset", post(""), "utf-8", `got []`, "utf-8"},
+		{"compressed response", post("?encoding=br"), "gzip", `got ["gzip"]`, "br"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			s := startHandler(t, hosttest.Group(), tt.handler)
+			s.broker.Deliver("in", hosttest.Text(gzipped).With("Content-Encoding", tt.encoding))
+			out := s.broker.WaitPublished(t, "out", 1)[0]
+			if got := out.Headers.Value("content-encoding"); string(out.Payload) != tt.wantPayload || got != tt.wantEncoding {
+				t.Errorf("got %q as %q, want %q as %q", out.Payload, got, tt.wantPayload, tt.wantEncoding)
 			}
 		})
 	}

@@ -54,6 +54,9 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 		count, size = count+1, n
 		return true
 	}
+	if c := Compressions(in.Headers.Value(EncodingHeader)); c != "" && len(in.Payload) > 0 && len(c) <= maxContentType {
+		h.Set("Content-Encoding", c)
+	}
 	attributes, others := splitAttributes(in)
 	for _, a := range attributes { // add these first, so that they fit within the header limits
 		h.Del(a.Name)
@@ -110,6 +113,10 @@ func responseHeaders(h http.Header, body []byte) (hs core.Headers) {
 	}
 	if t := responseContentType(h.Get("Content-Type"), body); t != "" && named[contentType] == nil {
 		named[contentType] = []string{t}
+	}
+	// If net/http has decompressed the body, it has removed the header too.
+	if c := Compressions(strings.Join(h.Values("Content-Encoding"), ",")); c != "" && len(body) > 0 && named[EncodingHeader] == nil {
+		named[EncodingHeader] = []string{c}
 	}
 	for _, t := range tracecontext.From(h.Get) {
 		named[t.Name] = []string{string(t.Value)}
