@@ -87,7 +87,6 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, typeField string, log *slog.L
 	if typeField != "" {
 		outermost, _, _ := strings.Cut(typeField, ".")
 		w.typeMembers = []string{typeField, outermost}
-		w.needsMatch = false // the member counts as a match, and every routed object has it
 	}
 	isEventField := func(name string) bool { return w.matches([]byte(name)) }
 	w.refusesEvents = !slices.ContainsFunc([]string{"data", "data_base64", "source", "specversion"}, isEventField) &&
@@ -136,7 +135,13 @@ func (w *unmatchedWatch) suspects(pointer any) bool {
 //
 // Most empty values are legitimate, as in {"count":0}, so check does not allocate for them.
 func (w *unmatchedWatch) check(text []byte, typeName string) error {
-	if len(w.names) == 0 || !w.needsMatch && w.warned.Load() || !w.isUnmatched(text) {
+	if len(w.names) == 0 || !w.needsMatch && w.warned.Load() {
+		return nil
+	}
+	unmatched, objects := w.countUnmatched(text)
+	// The member of TypeField counts as a match, except in what may be an envelope.
+	refuses := w.needsMatch && (w.typeMembers == nil || objects > 0)
+	if unmatched == 0 || !refuses && w.warned.Load() {
 		return nil
 	}
 	var object map[string]json.RawMessage
@@ -145,7 +150,7 @@ func (w *unmatchedWatch) check(text []byte, typeName string) error {
 	}
 	names := slices.Sorted(maps.Keys(object))
 	members := errtext.OneLine(strings.Join(names[:min(len(names), maxListedMembers)], ", "), errtext.Short)
-	if w.needsMatch {
+	if refuses {
 		return fmt.Errorf("decode JSON payload of %d bytes: none of its members (%s) matches a field of the handler's type; "+
 			"correct the json tags, or decode the envelope if it has one; to accept such objects, make every field a pointer or tag it omitempty",
 			len(text), members)
@@ -173,9 +178,9 @@ type memberReader struct {
 	name    []byte
 }
 
-// isUnmatched reports whether text is an object with members other than the type's, none of which matches
-// a field. It stops at the first match.
-func (w *unmatchedWatch) isUnmatched(text []byte) bool {
+// countUnmatched counts a JSON object's members other than the type's, and how many of them are objects. It
+// returns zero if any member matches a field.
+func (w *unmatchedWatch) countUnmatched(text []byte) (members, objects int) {
 	r, ok := w.readers.Get().(*memberReader)
 	if !ok {
 		r = new(memberReader)
@@ -185,21 +190,27 @@ func (w *unmatchedWatch) isUnmatched(text []byte) bool {
 	d := &r.decoder
 	d.Reset(&r.text, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // as encoding/json does
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
-		return false
+		return 0, 0
 	}
-	hasOthers := false
 	for d.PeekKind() == '"' {
 		quoted, err := d.ReadValue()
 		if err != nil {
-			return false
+			return 0, 0
 		}
 		r.name, _ = jsontext.AppendUnquote(r.name[:0], quoted) // it replaces invalid characters, as encoding/json does
+		isObject := d.PeekKind() == '{'
 		if w.matches(r.name) || d.SkipValue() != nil {
-			return false
+			return 0, 0
 		}
-		hasOthers = hasOthers || !slices.ContainsFunc(w.typeMembers, func(name string) bool { return name == string(r.name) })
+		if slices.ContainsFunc(w.typeMembers, func(name string) bool { return name == string(r.name) }) {
+			continue
+		}
+		members++
+		if isObject {
+			objects++
+		}
 	}
-	return hasOthers
+	return members, objects
 }
 
 func (w *unmatchedWatch) matches(member []byte) bool {

@@ -195,8 +195,8 @@ func OnPanic(r Reaction) Rule {
 //
 // This JSON is undecodable too:
 //   - An object that has members, none of which matches a field of the handler's struct. The member of
-//     [TypeField] counts as a match. If every field is a pointer, or is tagged omitempty or omitzero, the
-//     handler gets an empty value instead, with one warning.
+//     [TypeField] counts as a match, unless another member is an object. If every field is a pointer, or is
+//     tagged omitempty or omitzero, the handler gets an empty value instead, with one warning.
 //   - A payload of type application/cloudevents+json without [CloudEvents], unless the struct has a
 //     field for data, data_base64, source or specversion.
 //   - null for a struct or a scalar, unless you add [AllowNull].

@@ -87,12 +87,14 @@ func TestStructOfOptionalFieldsGetsNoDeadLetters(t *testing.T) {
 	}
 }
 
-func TestMemberOfTypeFieldCountsAsAMatch(t *testing.T) {
+func TestMemberOfTypeFieldCountsAsAMatchExceptInAnEnvelope(t *testing.T) {
 	for payload, tt := range map[string]struct{ path, handledAndWarned string }{
 		`{"type":"placed"}`:          {"type", "1 0"},
 		`{"meta":{"type":"placed"}}`: {"meta.type", "1 0"},
 		`{"@odata.type":"placed"}`:   {"@odata.type", "1 0"},
 		`{"type":"placed","at":1}`:   {"type", "1 1"},
+
+		`{"type":"placed","message":{"item":"tea"}}`: {"type", "0 0"},
 	} {
 		t.Run(payload, func(t *testing.T) {
 			withJournal(t, func(r *rig.Local) {

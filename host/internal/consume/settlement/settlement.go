@@ -505,7 +505,8 @@ func (r *run) rejectReason() string {
 	case r.routeErr != nil:
 		return errtext.OneLine(r.routeErr.Error(), errtext.Short)
 	case r.result.Err != nil:
-		return errtext.OneLine(r.result.Err.Error(), errtext.Short)
+		reason, _ := r.result.publicFailure()
+		return errtext.OneLine(reason, errtext.Short)
 	default:
 		return r.result.Outcome.Kind.String()
 	}
