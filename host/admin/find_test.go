@@ -154,3 +154,21 @@ func TestBadSearchesAndUnconfirmedPurgesAreRefused(t *testing.T) {
 		f.expect(request(strings.Replace(line, "/", "/api/v1/", 1)), 400, want)
 	}
 }
+
+func TestAMessageIsFoundOnceByItsStoredIDAndBeforeTextMatches(t *testing.T) {
+	f := newFixture(t)
+	f.store(time.Now(), "a", "b", "error 2", "error 22")
+	f.startWith(&fixedQueue{length: 1})
+	ids := func(term string) []string {
+		var all search.Page
+		for more := true; more; more = all.NextAfter != "" {
+			all.Append(f.find("limit=1&q=" + term + "&after=" + all.NextAfter))
+		}
+		return mapSlice(all.Items, func(m search.Match) string { return m.ID })
+	}
+	equal(t, ids("2"), []string{"2", "4", "3"})
+	equal(t, ids(queuedID), []string{queuedID})
+	f.redact(partNames...)
+	equal(t, ids("2"), []string{"2"})
+	equal(t, ids(queuedID), []string{queuedID})
+}

@@ -61,11 +61,29 @@ test("shows each ID as the CLI does, and copies it in a form that a shell passes
   }
 });
 
-test("quotes an ID with invisible characters for a shell", async () => {
+test("finds each message by the ID that it shows, as the CLI does", async () => {
+  await search("alice");
+  await see(new RegExp(`^Found ${places.length} among`));
+  const ids = await page.locator("tbody .id").allTextContents();
+  // One ID of each form is enough here. The Go test searches for all of them.
+  for (const [id] of Map.groupBy(ids, (id) => id.replace(/\d+|:.*/g, "")).values()) {
+    await search(id);
+    await page.locator("tbody tr").first().getByRole("link", { name: id, exact: true }).waitFor();
+    assert.ok(shell(`"$0" find "$1" ${id}`).split("\n")[0].endsWith(`  ${id}`), `longshore find misses ${id}`);
+  }
+});
+
+test("quotes an ID with invisible characters for a shell, and reads it back", async () => {
   const id = "name:é\t1\n'\\!\u202e";
   const quoted = await page.evaluate(async ([url, id]) => (await import(url)).shellQuote(id), [`${base}ids.js`, id]);
   assert.match(quoted, /^[ -~]+$/);
   assert.equal(shell(`printf %s ${quoted}`), id);
+  const texts = [quoted, "'name:it''s'", '"name:a$([char]27)"']; // the last two are the CLI's on Windows
+  const unquoted = await page.evaluate(async ({ url, texts }) => texts.map((await import(url)).shellUnquote), {
+    url: `${base}ids.js`,
+    texts,
+  });
+  assert.deepEqual(unquoted, [id, "name:it's", "name:a\x1b"]);
 });
 
 test("says that an ID was handled, and leaves out other services' topics", async () => {

@@ -51,6 +51,9 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 		if found := s.find("URL --message-id " + m.MessageID).Items; !strings.HasPrefix(m.Preview, "nobody") && (len(found) != 1 || found[0].ID != m.ID) {
 			t.Errorf("by the ID of %q: got %+v", m.Preview, found)
 		}
+		if found := s.findInAPI(m.ID); !slices.ContainsFunc(found, func(f search.Match) bool { return f.Preview == m.Preview }) {
+			t.Errorf("by the stored ID %s: got %+v", m.ID, found)
+		}
 	}
 	s.longshore(0, "find URL alice", "bank is busy", "card declined", "Looked in outbox; ", "Could not look in endpoint events", "ID: no record",
 		"nothing, until the service has mail")

@@ -9,7 +9,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os/exec"
 	"slices"
 	"strings"
@@ -234,6 +236,21 @@ func (s *shop) find(args string) (page search.Page) {
 	s.Helper()
 	must(s.T, json.Unmarshal([]byte(s.longshore(0, "find -o json "+args)), &page))
 	return page
+}
+
+// findInAPI returns the first page of matches for a term, which may have spaces.
+func (s *shop) findInAPI(term string) []search.Match {
+	s.Helper()
+	base, token, _ := strings.Cut(s.link, "#token=")
+	request, err := http.NewRequestWithContext(s.Context(), http.MethodGet, base+"api/v1/find?limit=2&q="+url.QueryEscape(term), nil)
+	must(s.T, err)
+	request.Header.Set("Longshore-Token", token)
+	response, err := http.DefaultClient.Do(request)
+	must(s.T, err)
+	defer response.Body.Close()
+	var page search.Page
+	must(s.T, json.NewDecoder(response.Body).Decode(&page))
+	return page.Items
 }
 
 // placesOf returns the sorted place names in the matches' payloads. A wrong match is returned in full instead.

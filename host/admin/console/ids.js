@@ -22,6 +22,26 @@ export function shellQuote(id) {
 }
 
 /**
+ * Reverses shellQuote, and the CLI's quoting for PowerShell. Only a schedule name can need quotes.
+ * @param {string} text
+ * @returns {string | undefined} undefined if text is not a quoted ID
+ */
+export function shellUnquote(text) {
+  const [, opening, body] = text.match(/^(\$?'|")(name:.*)['"]$/) ?? [];
+  switch (opening) {
+    case "'":
+      return body.replace(/'\\''|''/g, "'");
+    case '"':
+      return body.replace(/\$\(\[char\](\d+)\)/g, (_, code) => String.fromCharCode(Number(code)));
+    case "$'": {
+      const bytes = body.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
+      return new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+    }
+  }
+  return undefined;
+}
+
+/**
  * Shows an ID with a button that copies it.
  * @param {string} id
  * @param {string} [route] the page that the ID links to

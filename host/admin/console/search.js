@@ -5,6 +5,7 @@ import { refreshNow } from "./actions.js";
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import { errorText, number, plural } from "./format.js";
+import { shellUnquote } from "./ids.js";
 import { matchesTable, placesList } from "./matches.js";
 import { selectionToolbar } from "./selection.js";
 import { card, empty, emptyPage, heading, link, pager, source, time } from "./widgets.js";
@@ -50,7 +51,7 @@ function parseQuery({ key, message_id, q, text }) {
   if (message_id) return { query: { message_id }, subject: ["the ID ", code(message_id)] };
   const typed = (q ?? text ?? "").trim();
   if (!typed) return undefined;
-  const term = unquote(typed);
+  const term = shellUnquote(typed) ?? unquote(typed);
   const id = loggedID(typed);
   // What looks like a log line may be a payload with a field of that name.
   if (id) return { query: { q: term, message_id: id }, subject: ["the whole text, or the ID ", code(id)] };
@@ -59,7 +60,7 @@ function parseQuery({ key, message_id, q, text }) {
 
 /** A service that redacts anything does not search for text. @param {Status} status */
 export function searchHint({ redacted }) {
-  return redacted ? "Message ID (text search is off)" : "Key, message ID or text";
+  return redacted ? "ID (text search is off)" : "Key, ID or text";
 }
 
 /** @param {Found} found @param {Found} next @returns {Found} */

@@ -5,6 +5,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -25,15 +26,19 @@ const (
 	pageTime     = 2 * time.Second
 )
 
+// idField is the Field of a match by Query.ID.
+const idField = "ID"
+
 // Query selects the messages in its scope that have its key, its message ID or its text. If all three
 // are empty, it selects every message.
 type Query struct {
 	operator.Scope
 	Key, MessageID, Text string
+	ID                   string // also selects the stored or queued message with this ID
 }
 
-// Anything returns the query for a term that may be a key, a message ID or text.
-func Anything(term string) Query { return Query{Key: term, MessageID: term, Text: term} }
+// Anything returns the query for a term that may be a key, a message ID, text or a stored message's ID.
+func Anything(term string) Query { return Query{Key: term, MessageID: term, Text: term, ID: term} }
 
 // Trim removes the spaces and invisible characters that pasting adds around a term.
 func Trim(term string) string {
@@ -71,7 +76,7 @@ func (p *Page) Append(next Page) {
 }
 
 // Find returns up to limit matches that follow the NextAfter of an earlier page. A page can be empty
-// although more follow.
+// although more follow. The first page has all messages whose ID is the number q.ID, even beyond the limit.
 func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit int) (Page, error) {
 	if strings.ContainsRune(q.Text, utf8.RuneError) {
 		return Page{}, stored.Invalid("the text to find is not valid UTF-8: convert it")
@@ -85,10 +90,19 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 		return Page{}, err
 	}
 	p, match, isFull := Page{Items: []Match{}}, q.matcher(), false
+	// A number is part of many texts, so the messages that have it as their ID come first.
+	byNumber := j.Inspector != nil && stored.ParseID(q.ID) != 0
+	if byNumber && after == "" {
+		visit := func(m *stored.Message) { p.Items = append(p.Items, describe(m, idField, scanner.Queues, &holds)) }
+		if err := cmp.Or(j.Reread(ctx, stored.Entries, []string{q.ID}, visit), j.Reread(ctx, stored.Letters, []string{q.ID}, visit)); err != nil {
+			return Page{}, err
+		}
+	}
 	for start := time.Now(); !scanner.Done() && !isFull && scanner.Examined < pageMessages && time.Since(start) < pageTime; {
 		if err := scanner.Step(ctx, func(m *stored.Message) bool {
 			switch hit, matches := match(m); {
-			case matches && len(p.Items) == limit:
+			case byNumber && m.ID == q.ID: // the first page has listed it
+			case matches && len(p.Items) >= limit:
 				isFull = true
 			case matches:
 				p.Items = append(p.Items, describe(m, hit.Field, scanner.Queues, &holds))
@@ -146,7 +160,11 @@ func (q *Query) matcher() func(*stored.Message) (hit Hit, matches bool) {
 	if q.Text != "" {
 		matchers = append(matchers, newFindMatcher(q.Text))
 	}
+	id := Trim(q.ID)
 	return func(m *stored.Message) (hit Hit, _ bool) {
+		if id != "" && Trim(m.ID) == id { // a schedule name can end in a space, which a pasted term has lost
+			return Hit{Field: idField}, true
+		}
 		if q.MessageID != "" && hasID(m, q.MessageID) {
 			return Hit{Field: "message ID"}, true
 		}

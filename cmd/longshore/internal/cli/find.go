@@ -61,7 +61,8 @@ func (a *App) findCommand() *cobra.Command {
 		Short: "Show where a message waits, and what happens to it next",
 		Long: `Search the outbox, scheduled messages, queues, retries and dead letters. For each
 match, show where it waits, why, since when, and what happens next. TERM may be a
-key, a message ID or text. For an ID, the inbox also says whether it was handled.
+key, text, a message ID, or the ID of a stored message, such as name:reminder-7. For
+a message ID, the inbox also says whether it was handled.
 
 The answer ends with the places that were searched, and those that were not. The
 exit status is 11 if a queue that can be searched was not. Ctrl-C prints the matches
