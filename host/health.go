@@ -37,6 +37,11 @@ type Health struct {
 	Stalls []Stall `json:"stalls,omitempty"`
 	// Waiting is the number of delayed retries that the host holds.
 	Waiting int `json:"waiting"`
+	// WaitingCopies is the part of Waiting that will be published again, instead of retried locally.
+	WaitingCopies int `json:"waiting_copies,omitempty"`
+	// Pending says where failed and postponed messages wait, for the subscriptions of all live replicas. It leaves
+	// out those that are known to have none. It is empty unless the host is serving.
+	Pending []PendingCounts `json:"pending,omitempty"`
 	// Scheduled is the number of messages that the application has published for a later time, and
 	// that wait in a SQLite or PostgreSQL journal. Other journals count them in Waiting. For
 	// messages that have a schedule name or were stored by "longshore move", the count lags by 5 s,
@@ -65,6 +70,9 @@ type Health struct {
 	// Replicas lists the live hosts that share the journal, oldest first. It is empty unless the
 	// journal is shared.
 	Replicas []Replica `json:"replicas,omitempty"`
+	// CrashedReplicas lists the replicas whose heartbeats have ended without a shutdown in the last hour, latest
+	// first. Each is remembered by the replica that took over its work, for as long as that one runs.
+	CrashedReplicas []Replica `json:"crashed_replicas,omitempty"`
 	// Endpoints lists the endpoints in registration order. It is empty until Run is
 	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`

@@ -14,7 +14,7 @@ import (
 // addStored adds the journal's counts and replicas to h. h.State must already be set.
 func (h *Health) addStored(s *durable.Status) {
 	h.Waiting, h.Parked, h.Orphaned, h.Outbox = s.Waiting, s.Parked, s.Orphaned, s.Outbox
-	h.Scheduled, h.CountsStale = s.Scheduled, s.Err != nil
+	h.WaitingCopies, h.Scheduled, h.CountsStale = s.WaitingCopies, s.Scheduled, s.Err != nil
 	h.TableBytes = maps.Clone(s.TableBytes)
 	if s.NextDue.Before(time.Now()) {
 		h.OverdueSince = s.NextDue

@@ -19,6 +19,7 @@ type problemWatch struct {
 	sample  stall.Sample // the latest sample of waiting work
 	memory  diagnosis.Memory
 	result  diagnosis.Result // the latest diagnosis
+	news    diagnosis.News   // what the latest snapshot has for the other replicas
 	log     diagnosis.Log    // logs when problems begin and end; used only by sampleProblems, without mu
 	sampled chan struct{}    // wakes shareProblems; capacity 1
 }
@@ -56,14 +57,20 @@ func (w *problemWatch) latest() (stall.History, diagnosis.Result) {
 	return w.memory.Samples, w.result
 }
 
+func (w *problemWatch) encode() []byte {
+	w.mu.Lock()
+	causes, news := w.result.Causes, w.news
+	w.mu.Unlock()
+	return diagnosis.Encode(causes, news)
+}
+
 // shareProblems passes this replica's problems and sources to the journal after each sample, until the run ends.
 // It has its own goroutine, so that a disk that hangs cannot stop the sampling.
 func (r *run) shareProblems() {
 	for {
 		select {
 		case <-r.problems.sampled:
-			_, result := r.problems.latest()
-			r.durable.ShareProblems(diagnosis.Encode(result.Causes))
+			r.durable.ShareProblems(r.problems.encode())
 			r.durable.Sources().Wake() // refresh the journal's list of sources; an unshared journal has no heartbeat to trigger that
 		case <-r.lifetime.Done():
 			return
@@ -75,6 +82,7 @@ func (r *run) shareProblems() {
 func (r *run) diagnose(h *Health, stored *durable.Status) {
 	facts := diagnosis.Facts{Serving: r.serving(), Inbox: r.subscriptions((*servedSubscription).hasInbox)}
 	facts.Replica, facts.Others = stored.Reports()
+	news := r.addPending(h, stored, facts.Others)
 	var result diagnosis.Result
 	r.problems.mu.Lock()
 	f := finder{run: r, health: h}
@@ -82,7 +90,7 @@ func (r *run) diagnose(h *Health, stored *durable.Status) {
 	facts.Sample = r.problems.sample
 	facts.Now = time.Now()
 	result, r.problems.memory = diagnosis.Derive(facts, r.problems.memory)
-	r.problems.result = result
+	r.problems.result, r.problems.news = result, news
 	r.problems.mu.Unlock()
 
 	h.Ready = result.Ready

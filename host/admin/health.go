@@ -25,6 +25,7 @@ type Readiness struct {
 type Status struct {
 	host.Health
 	Reasons  []string `json:"reasons"`             // as in [Readiness]
+	Notices  []Notice `json:"notices,omitempty"`   // what the console and "longshore status" show below the problems
 	Journal  bool     `json:"journal"`             // true if the API can list retries and dead letters
 	Name     string   `json:"name,omitempty"`      // [Options.Name]
 	ReadOnly bool     `json:"read_only,omitempty"` // true if the request used [Options.ReadToken]

@@ -38,8 +38,9 @@ func (a hostAPI) register(mux router) {
 
 func (a hostAPI) status(r *http.Request) (any, error) {
 	h := a.host.Health()
+	lines := reasons(h, a.hidden)
 	return Status{
-		Health: h, Reasons: reasons(h, a.hidden), Journal: a.hasJournal, Name: a.name, Redacted: a.hidden.names(),
+		Health: h, Reasons: lines, Notices: notices(&h, lines), Journal: a.hasJournal, Name: a.name, Redacted: a.hidden.names(),
 		ReadOnly: r.Context().Value(readOnlyKey{}) != nil, User: userOf(r),
 	}, nil
 }

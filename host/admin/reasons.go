@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxListed is the most stalls that /readyz lists, and also the most failing destinations per endpoint.
+	// maxListed is the most stalls that /readyz lists, and also the most failing destinations per endpoint, and
+	// the most names in a notice.
 	maxListed = 10
 	// longHandler is how long a handler must have been running before it is listed.
 	longHandler = time.Minute

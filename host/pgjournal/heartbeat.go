@@ -82,6 +82,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		r.outbox.reset() // this replica now relays a new endpoint, so read the outbox from the start
 	}
 	view.Sources = r.sources.record
+	view.Crashed = r.crashed.update(view.Replicas)
 	view.Lock = r.db.locks.reported.Load()
 	if r.db.standbyMissing.Load() { // report the missing standby instead, because a commit keeps its locks while it waits
 		view.Lock = nil
@@ -155,15 +156,18 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 func (d *database) readReplicas(b *pgx.Batch, into *[]shared.Replica) {
 	b.Queue("SELECT id, member, started, seen FROM longshore.replicas WHERE service = $1 AND NOT dead AND seen > now() - $2::interval ORDER BY started, id",
 		d.service, takeoverAfter).Query(func(rows pgx.Rows) (err error) {
-		*into, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r shared.Replica, err error) {
-			var member []byte
-			err = row.Scan(&r.ID, &member, &r.Started, &r.Seen)
-			r.Started, r.Seen = d.fromDBNanos(r.Started.UnixNano()), d.fromDBNanos(r.Seen.UnixNano())
-			decodeMember(member, &r)
-			return r, err
-		})
+		*into, err = pgx.CollectRows(rows, d.scanReplica)
 		return err
 	})
+}
+
+// scanReplica reads the columns id, member, started and seen.
+func (d *database) scanReplica(row pgx.CollectableRow) (r shared.Replica, err error) {
+	var member []byte
+	err = row.Scan(&r.ID, &member, &r.Started, &r.Seen)
+	r.Started, r.Seen = d.fromDBNanos(r.Started.UnixNano()), d.fromDBNanos(r.Seen.UnixNano())
+	decodeMember(member, &r)
+	return r, err
 }
 
 func (d *database) readPauses(b *pgx.Batch, into map[core.Destination]shared.Pause) {

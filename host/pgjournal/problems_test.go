@@ -61,3 +61,20 @@ func TestMissingStandbyIsNamedInsteadOfTheTimeoutsThatItCauses(t *testing.T) {
 	server.Set(t, "synchronous_standby_names", "")
 	n.until("the problem has ended", func(h host.Health) bool { return len(h.Problems) == 0 })
 }
+
+func TestOnlyAReplicaThatEndsWithoutAShutdownIsListedAsCrashed(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	ack := func(context.Context, *rawMessage) error { return nil }
+	a, b := newNode(t, pool).start(ack), newNode(t, pool).start(ack)
+	succeed(t, newNode(t, pool).start(ack).service.Stop())
+	silent := newNode(t, pool).start(ack)
+	thaw := expire(t, silent.journal)
+	for _, n := range []*node{a, b} { // only one of them takes over
+		n.until("the silent replica is listed", func(h host.Health) bool { return len(h.CrashedReplicas) == 1 && len(h.Replicas) == 2 })
+	}
+	thaw()
+	for _, n := range []*node{a, b} {
+		n.until("the replica has returned", func(h host.Health) bool { return len(h.CrashedReplicas) == 0 && len(h.Replicas) == 3 })
+	}
+}

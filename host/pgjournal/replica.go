@@ -41,6 +41,7 @@ type replica struct {
 	routines  sync.WaitGroup
 	leaveOnce sync.Once
 	leaveErr  error
+	crashed   crashedReplicas
 	stable    atomic.Bool // true if no heartbeat has failed within reconnectGrace
 
 	heartbeatLock contextMutex // held during a heartbeat; guards the fields below
@@ -122,7 +123,7 @@ func (r *replica) deregister(ctx context.Context) error {
 	return r.heartbeatLock.with(ctx, func() error {
 		if owner := r.view.Load().Lease.Owner; owner != 0 {
 			r.db.abandoned.terminate(ctx, r.db.pool)
-			if err := r.db.removeReplica(ctx, 0, owner, false); err != nil {
+			if _, err := r.db.removeReplica(ctx, 0, owner, false); err != nil {
 				return err
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
 const (
@@ -79,7 +81,10 @@ func (r *replica) takeOver(ctx context.Context) error {
 		if !other.Dead { // the replica may have been renewing its lease, so check again in the next round
 			continue
 		}
-		if err := d.removeReplica(ctx, owner, other.ID, true); errors.Is(err, context.DeadlineExceeded) {
+		switch removed, err := d.removeReplica(ctx, owner, other.ID, true); {
+		case err == nil:
+			r.crashed.add(removed)
+		case errors.Is(err, context.DeadlineExceeded):
 			return err
 		}
 	}
@@ -87,16 +92,19 @@ func (r *replica) takeOver(ctx context.Context) error {
 }
 
 // removeReplica deletes a replica and releases its claims. If the replica crashed, removeReplica first waits
-// for that replica's transactions to end.
-func (d *database) removeReplica(ctx context.Context, callerID, id int64, crashed bool) error {
-	return d.transact(ctx, callerID, func(b *pgx.Batch) {
+// for that replica's transactions to end. removed is empty if another replica has deleted it first.
+func (d *database) removeReplica(ctx context.Context, callerID, id int64, crashed bool) (removed []shared.Replica, err error) {
+	err = d.transact(ctx, callerID, func(b *pgx.Batch) {
 		b.Queue("SELECT set_config('lock_timeout', '1s', true)")
 		// Wait only after a crash. A host that shuts down may have abandoned a handler
 		// whose transaction is still open.
 		if crashed {
 			b.Queue("SELECT pg_advisory_xact_lock($1, $2)", lockReplica, int32(id))
 		}
-		b.Queue("DELETE FROM longshore.replicas WHERE id = $1", id)
+		b.Queue("DELETE FROM longshore.replicas WHERE id = $1 RETURNING id, member, started, seen", id).Query(func(rows pgx.Rows) (err error) {
+			removed, err = pgx.CollectRows(rows, d.scanReplica)
+			return err
+		})
 		d.releaseClaims(b, id, crashed)
 		if crashed {
 			b.Queue("UPDATE longshore.crash_marks SET crashed = now() WHERE service = $1 AND replica = $2", d.service, id)
@@ -104,6 +112,7 @@ func (d *database) removeReplica(ctx context.Context, callerID, id int64, crashe
 			b.Queue("DELETE FROM longshore.crash_marks WHERE service = $1 AND replica = $2", d.service, id)
 		}
 	})
+	return removed, err
 }
 
 // purgeMarks deletes old crash marks and a batch of expired inbox marks. It returns the

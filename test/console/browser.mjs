@@ -114,6 +114,11 @@ test("fits every page on a phone", async (t) => {
         .map((e) => e.outerHTML.slice(0, 80)),
     );
     assert.deepEqual(outside, [], route);
+    const sizes = await page.locator("td .id a").evaluateAll((all) => all.map((a) => a.getBoundingClientRect()));
+    assert.ok(
+      sizes.every(({ width, height }) => Math.min(width, height) >= 24),
+      `an ID is too small to tap in ${route}`,
+    );
   }
 });
 
@@ -199,10 +204,14 @@ test("finds scheduled messages by message ID and by name, sends one now and canc
   await search('message_id="timer"');
   await row("scheduled for shipped").getByText(scheduleName).waitFor();
   await follow("Scheduled 2");
-  await see("2 scheduled messages");
-  await page.getByLabel("Name").fill(scheduleName);
+  await see("2 scheduled in the journal");
+  await page.getByLabel("Name").fill("name:timeout-7");
   await click("Find");
   await see("Matching message");
+  await row("timeout-7").waitFor();
+  await page.getByLabel("Name").fill(scheduleName);
+  await click("Find");
+  await row(scheduleName).waitFor();
   assert.equal(await page.locator("tbody tr").count(), 1);
   await follow(scheduleName);
   await see("Scheduled message");
@@ -350,7 +359,8 @@ test("replays to another subscription", async () => {
 });
 
 test("lists replicas as text, and says what a pause applies to", async () => {
-  await mockStatus({ replicas: [replica(), replica(`${markup}\u202e`, false)], outbox: 10_000, problems: undefined });
+  const healthy = { problems: undefined, notices: [{ level: "good", text: "No problems." }] };
+  await mockStatus({ replicas: [replica(), replica(`${markup}\u202e`, false)], outbox: 10_000, ...healthy });
   await open("subscriptions");
   for (const text of [`${markup}\\u202e`, "Outbox: 10,000 or more waiting", /apply to all replicas/]) await see(text);
   await row("web-1:7").getByText("this replica").waitFor();
@@ -507,6 +517,21 @@ test("reports a lost connection and recovers", async () => {
   await see("offline");
   await page.context().setOffline(false);
   await see(/^\d+ problems?$/);
+});
+
+test("marks the page as stale within five seconds of the last answer, until the next one", async (t) => {
+  const frozen = await browser.newPage();
+  t.after(() => frozen.close());
+  await frozen.clock.install();
+  await frozen.goto(link);
+  await frozen.getByText(/^\d+ problems?$/).waitFor();
+  /** @type {import("playwright-core").Route} */
+  const unanswered = await new Promise((resolve) => frozen.route(/v1\/status/, resolve, { times: 1 }));
+  await frozen.clock.fastForward(4000); // the request has followed the last answer by a second
+  assert.deepEqual(await frozen.locator("#state .badge").allTextContents(), ["stale"]);
+  assert.ok(await frozen.getByText("This page may be out of date").isVisible());
+  await unanswered.continue();
+  await frozen.getByText("This page may be out of date").waitFor({ state: "hidden" });
 });
 
 test("starts the charts with the service's samples, and computes rates also across a restart", async () => {

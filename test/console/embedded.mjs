@@ -35,25 +35,15 @@ test("signs in under a path prefix with the whole link as the token", async () =
 });
 
 test("shows where failed messages wait after a restart, and stays ready", async () => {
-  await see("Failed or postponed messages wait for a retry: 47 in orders on in.");
+  await see(/^Failed or postponed messages wait for a retry: 47 in orders on in\./);
   assert.equal(await page.getByText("No problems.").count(), 0);
   assert.deepEqual(await page.locator("#state .badge").allTextContents(), ["ready"]);
-  await problems.getByRole("link", { name: "47 in orders" }).click();
+  await problems.getByRole("link", { name: "Show the retries" }).click();
   await row('{"id":101').waitFor();
 });
 
-test("counts the failed messages that wait outside the local retries", async (t) => {
-  const status = await (await fetch(`${base}api/v1/status`, { headers })).json();
-  status.waiting += 3;
-  status.endpoints[0].subscriptions[2].backlog_unacked = 9;
-  await page.route(/v1\/status/, (route) => route.fulfill({ json: status }));
-  t.after(() => page.unrouteAll({ behavior: "wait" }));
-  await open("subscriptions");
-  await see("3 to be published again");
-  await see(/^Unacked messages wait at the broker .*: 9 in mail on in/);
-});
-
 test("gives the amber notice a contrast of at least 4.5", async () => {
+  await open("subscriptions");
   const [text, background] = await problems.locator(".notice.warn").evaluate((notice) => {
     const pixel = /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
     const paint = (/** @type {string[]} */ ...layers) => {
@@ -75,7 +65,7 @@ test("gives the amber notice a contrast of at least 4.5", async () => {
 
 test("names retry: local for the retries that it cannot list", async () => {
   await open("retries");
-  await see(/^The retries of mail on in wait in the broker .* set retry: local/);
+  await see(/^Failed messages may wait at the broker.*: mail on in\. .* set retry: local/);
 });
 
 test("finds text that was copied from an indented payload, also with a message_id field", async () => {

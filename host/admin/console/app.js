@@ -19,6 +19,8 @@ import { subscriptionsView, subscriptionView } from "./subscriptions.js";
 import { badge, empty, link } from "./widgets.js";
 
 const refreshMs = 1000;
+/** A status that is older than this is marked, although its successor may still arrive. */
+const staleMs = 4000;
 const firstPage = "subscriptions";
 const themeKey = "longshore-theme";
 const queryBox = /** @type {HTMLInputElement} */ (byId("query"));
@@ -91,6 +93,19 @@ function showTabs(route, status) {
   render(byId("nav"), tabs);
 }
 
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let staleTimer;
+
+/** Ends the marking of the page as stale, and marks it again unless the next status arrives in time. */
+function expectStatus() {
+  clearTimeout(staleTimer);
+  document.body.classList.remove("stale");
+  staleTimer = setTimeout(() => {
+    document.body.classList.add("stale");
+    render(byId("state"), badge("stale"));
+  }, staleMs);
+}
+
 /** Shows everything above the page's own content. @param {string} route @param {Status} status */
 function showStatus(route, status) {
   const name = status.name ?? "longshore";
@@ -101,6 +116,7 @@ function showStatus(route, status) {
   document.body.classList.toggle("redacted", Boolean(status.redacted));
   render(byId("name"), name);
   render(byId("user"), status.user);
+  expectStatus();
   showTabs(route, status);
   byId("search").hidden = false;
   queryBox.setAttribute("placeholder", searchHint(status));
@@ -114,6 +130,8 @@ function showFailure(route, error) {
   const signedOut = error instanceof ApiError && error.status === 401;
   const rejected = getToken() && "The token was not accepted. A generated token changes at every restart.";
   const text = signedOut ? rejected : errorText(error);
+  clearTimeout(staleTimer);
+  document.body.classList.remove("stale");
   showTabs(route);
   render(byId("state"), badge(signedOut ? "signed out" : "offline"));
   render(byId("problems"), text && h("p.notice.bad", { role: "alert" }, text));

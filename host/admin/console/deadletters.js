@@ -8,6 +8,7 @@ import { editButton } from "./edit.js";
 import { attempt, inline, number, plural } from "./format.js";
 import { copyableID } from "./ids.js";
 import { historyCard, messageCard } from "./message.js";
+import { unlisted } from "./problems.js";
 import { exportButton, letterButtons, replaysCard } from "./replays.js";
 import { keyLink } from "./retries.js";
 import { lettersCard } from "./selection.js";
@@ -35,7 +36,8 @@ export async function groupsView(status, params) {
   const scope = params.subscription ? `Messages of ${params.subscription}` : "Messages";
   const title = (/** @type {Child} */ actions) =>
     heading("Dead letters", `${scope} that failed permanently, grouped by error.`, actions);
-  if (!status.journal) return [title(undefined), h("section.card", {}, empty("No journal", howToStore))];
+  const elsewhere = h("div", {}, unlisted(status, "dead_letters"));
+  if (!status.journal) return [title(undefined), elsewhere, h("section.card", {}, empty("No journal", howToStore))];
   const [page, replays] = await Promise.all([get("dead-letters/groups", params), replaysCard(status)]);
   const { endpoint, subscription } = params;
   const total = plural(page.total, "dead letter");
@@ -51,8 +53,8 @@ export async function groupsView(status, params) {
     ["Latest", (g) => time(g.last)],
     ["Actions", (g) => h("div.actions", {}, groupButtons(g, false)), "change"],
   ]);
-  const content = page.items.length ? list : emptyPage(params, empty("No dead letters", howToStore));
-  return [title(transfer), card(total, pager(page, "dead-letters", params), content), replays];
+  const content = page.items.length ? list : emptyPage(params, empty("No dead letters in the journal", howToStore));
+  return [title(transfer), elsewhere, card(total, pager(page, "dead-letters", params), content), replays];
 }
 
 /** @type {View} */

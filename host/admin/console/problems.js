@@ -1,65 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, Problem, Status, Subscription } from "./types.js" */
+/** @import { Child, Notice, Problem, Status } from "./types.js" */
 import { h } from "./dom.js";
 import { number, plural } from "./format.js";
-import { subscriptionsOf } from "./rates.js";
 import { badge, codeBlock, link, time } from "./widgets.js";
 
-/** The list of the first page. @param {Status} status */
+/** The list of the first page. The service decides what it says, including the all-clear. @param {Status} status */
 export function problemsSection(status) {
-  const waiting = waitingNotices(status);
-  if (status.problems) return [problemList(status, status.problems), waiting];
-  const notices = [...status.reasons.map((reason) => h("p.notice.warn", {}, reason)), ...waiting];
-  return status.ready && !notices.length ? h("p.notice.good", {}, "No problems.") : notices;
+  return [problemList(status, status.problems ?? []), status.notices?.map(notice)];
+}
+
+/** @param {Notice} notice */
+function notice({ level, text, messages }) {
+  const selector = { good: "p.notice.good", warning: "p.notice.warn", unknown: "p.notice" }[level];
+  const isListed = level === "warning" && messages === "retries";
+  return h(selector, {}, text, isListed && [" ", link("Show the retries", "retries")]);
 }
 
 /**
- * Says where failed messages wait. The service lists only recent and frequent failures as problems,
- * because problems raise alerts, and it forgets them at a restart.
+ * Names the places that a list of messages leaves out.
  * @param {Status} status
+ * @param {Notice["messages"]} messages
+ * @param {Child} [advice]
  */
-function waitingNotices(status) {
-  if (status.counts_stale) return [];
-  const all = subscriptionsOf(status);
-  /** @param {(s: Subscription) => number} count @param {string} route @returns {Child[]} */
-  const places = (count, route) =>
-    all
-      .filter((s) => count(s) > 0)
-      .map((s) => {
-        const { endpoint, subscription } = s;
-        // A retry matches an endpoint by its destination, which may not be on its subscription's endpoint.
-        const filters = route === "retries" ? { subscription } : { endpoint, subscription };
-        return [link(`${number(count(s))} in ${subscription}`, route, filters), ` on ${endpoint}`];
-      });
-  const retries = places(waitingRetries, "retries");
-  // Retry copies are counted only for the whole service.
-  const copies = status.waiting - all.reduce((sum, s) => sum + (s.local_retries ?? 0) + (s.held ?? 0), 0);
-  if (copies > 0) retries.push(link(`${number(copies)} to be published again`, "retries"));
-  return [
-    ...listNotice("p.notice.warn", "Failed or postponed messages wait for a retry: ", retries),
-    ...listNotice(
-      "p.notice",
-      "Unacked messages wait at the broker for a retry, or run on another replica: ",
-      places(unackedElsewhere, "subscriptions/show"),
-    ),
-  ];
-}
-
-/** @param {string} selector @param {string} text @param {Child[]} items */
-function listNotice(selector, text, items) {
-  const list = items.map((item, i) => [i > 0 && ", ", item]);
-  return items.length ? [h(selector, {}, text, list, ".")] : [];
-}
-
-/** The messages that a move has stored have not failed. @param {Subscription} s */
-function waitingRetries({ moving, local_retries = 0, queued_retries = 0, snoozed = 0 }) {
-  return moving ? 0 : local_retries + queued_retries + snoozed;
-}
-
-/** The broker's count lags, so it says little while messages are in flight here. @param {Subscription} s */
-function unackedElsewhere({ counters, backlog_unacked = 0, queued_retries = 0 }) {
-  return counters.in_work > 0 ? 0 : backlog_unacked - queued_retries;
+export function unlisted({ notices = [] }, messages, advice) {
+  return notices
+    .filter((n) => n.level === "unknown" && n.messages === messages)
+    .map((n) => h("p.notice", {}, n.text, advice));
 }
 
 /** The line that other pages show instead of the list. @param {Status} status */

@@ -8,15 +8,27 @@ import { number, plural } from "./format.js";
 import { copyableID } from "./ids.js";
 import { placesList } from "./matches.js";
 import { messageCard } from "./message.js";
-import { subscriptionsOf } from "./rates.js";
 import { endSearch, results, search } from "./search.js";
 import { badge, card, empty, facts, heading, link, messageLink, table, time } from "./widgets.js";
 
 const shownInCard = 10;
 
 /** @param {Status} status @param {"queued_retries" | "queued_delayed"} count */
-export function queuedCount(status, count) {
-  return subscriptionsOf(status).reduce((sum, s) => sum + (s[count] ?? 0), 0);
+export function queuedCount({ pending = [] }, count) {
+  return pending.reduce((sum, p) => sum + (p[count] ?? 0), 0);
+}
+
+/**
+ * Orders a page's two lists. An empty journal comes second, or the page would seem to contradict its tab.
+ * @param {boolean} isEmpty the journal has no messages for the page
+ * @param {number} queued the number of messages in queues
+ * @param {Element} journalCard
+ * @param {Element | false} queueCard
+ */
+export function bothLists(isEmpty, queued, journalCard, queueCard) {
+  journalCard.setAttribute("data-key", "journal");
+  if (queueCard) queueCard.setAttribute("data-key", "queues");
+  return isEmpty && queued > 0 ? [queueCard, journalCard] : [journalCard, queueCard];
 }
 
 /**

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, Endpoint, HeldKey, Page, Retry, Status, Subscription, View, Wait } from "./types.js" */
+/** @import { Child, HeldKey, Page, Retry, Status, Subscription, View, Wait } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
@@ -9,8 +9,8 @@ import { inline, number, stored } from "./format.js";
 import { copyableID } from "./ids.js";
 import { historyCard, messageCard, payloadCell } from "./message.js";
 import { outboxLink, parkButton } from "./outbox.js";
-import { problemList } from "./problems.js";
-import { queuedCard } from "./queue.js";
+import { problemList, unlisted } from "./problems.js";
+import { bothLists, queuedCard, queuedCount } from "./queue.js";
 import { subscriptionsOf } from "./rates.js";
 import { scheduledMessageView } from "./scheduled.js";
 import {
@@ -44,21 +44,23 @@ export async function retriesView(status, params) {
     ["Messages", scope, " that wait for their next attempt. Parked ones could not be published."],
     [scope.some(Boolean) && link("Show all retries", "retries"), status.replicas && outboxLink(status)],
   );
-  const orHeld = status.journal && subscriptionsOf(status).some((s) => s.held) ? " or held" : "";
+  const orHeld = status.journal && status.pending?.some((p) => p.held) ? " or held" : "";
   const counts = status.counts_stale
     ? "Counts unknown"
-    : `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
+    : `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked in ${status.journal ? "the journal" : "memory"}`;
   const above = [
     unlistedRetries(status, filters.subscription),
-    brokerRetriesNotice(await get("endpoints"), filters.subscription),
+    unlisted(status, "retries", localAdvice()),
     localCard(status, subscriptionsOf(status)),
   ];
   const { subscription: topic = "", endpoint = "", key = "" } = filters;
-  const queued = () =>
-    !state && queuedCard("Retries in queues", { endpoint, topic, key, state: "waiting", own: "true" });
+  const inQueues = queuedCount(status, "queued_retries");
+  const queueTitle = inQueues && !scope.some(Boolean) ? `${number(inQueues)} waiting in queues` : "Retries in queues";
+  const queued = () => !state && queuedCard(queueTitle, { endpoint, topic, key, state: "waiting", own: "true" });
   if (!status.journal) {
     const hint = "Add a journal to list retries and held keys, and keep them after a crash.";
-    return [title, h("div", {}, above), card(counts, "", empty("No journal", hint)), await queued()];
+    const memory = card(counts, "", empty("No journal", hint));
+    return [title, h("div", {}, above), bothLists(!status.waiting, inQueues, memory, await queued())];
   }
   const [page, keys, waits] = await Promise.all([
     get("retries", params),
@@ -71,8 +73,9 @@ export async function retriesView(status, params) {
     pager(page, "retries", params),
     page.items.length ? retriesTable(page.items) : emptyPage(params, none),
   );
+  const lists = bothLists(!page.items.length, inQueues, retries, await queued());
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
-  return [title, h("div", {}, above, waitsCard(waits), heldKeysCard(keys)), retries, await queued()];
+  return [title, h("div", {}, above, waitsCard(waits), heldKeysCard(keys)), lists];
 }
 
 /** Shows the failing handlers whose retries are not in the list. @param {Status} status @param {string} [subscription] */
@@ -84,27 +87,9 @@ function unlistedRetries(status, subscription) {
   return problemList(status, failing);
 }
 
-/**
- * Names the subscriptions whose retries wait at a broker that cannot list them.
- * @param {Endpoint[]} endpoints
- * @param {string} [only] the name of a subscription
- */
-function brokerRetriesNotice(endpoints, only) {
-  const names = endpoints
-    .filter((e) => !e.capabilities.queue_search)
-    .flatMap((e) => e.explain.map((t) => ({ ...t, endpoint: e.name })))
-    .filter((t) => !only || t.subscription === only)
-    .filter((t) => t.profiles.some((p) => p.route === "nack" || p.route === "ack-timeout"))
-    .map((t) => `${t.subscription} on ${t.endpoint}`);
-  if (!names.length) return undefined;
-  return h(
-    "p.notice",
-    {},
-    `The retries of ${names.join(", ")} wait in the broker or stream file, so this page cannot count or list them. `,
-    "To keep them in the journal, set ",
-    h("code", {}, "retry: local"),
-    " in the service file, or add host.LocalRetries() in Go.",
-  );
+function localAdvice() {
+  const setting = h("code", {}, "retry: local");
+  return [" To keep them in the journal, set ", setting, " in the service file, or add host.LocalRetries() in Go."];
 }
 
 /** @param {Retry[]} retries */

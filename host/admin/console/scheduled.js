@@ -4,10 +4,10 @@
 import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
-import { plural } from "./format.js";
-import { copyableID, shellQuote } from "./ids.js";
+import { number } from "./format.js";
+import { copyableID, shellQuote, shellUnquote } from "./ids.js";
 import { messageCard, payloadCell } from "./message.js";
-import { queuedCard } from "./queue.js";
+import { bothLists, queuedCard, queuedCount } from "./queue.js";
 import { card, empty, emptyPage, facts, heading, link, messageLink, pager, table, time } from "./widgets.js";
 
 const showAll = () => link("Show all scheduled messages", "scheduled");
@@ -17,29 +17,32 @@ export async function scheduledView(status, params) {
   const { name, endpoint = "", after = "" } = params;
   const subtitle = "Messages that the application has published for a later time.";
   const title = heading("Scheduled", subtitle, status.journal && findForm(name));
-  const queued = () => !name && queuedCard("Delayed messages in queues", { endpoint, state: "scheduled" });
+  const inQueues = queuedCount(status, "queued_delayed");
+  const queueTitle = inQueues && !endpoint ? `${number(inQueues)} delayed in queues` : "Delayed messages in queues";
+  const queued = () => !name && queuedCard(queueTitle, { endpoint, state: "scheduled" });
   if (!status.journal) {
-    return [
-      title,
-      h("section.card", {}, empty("No journal", "Add a journal to list scheduled messages.")),
-      await queued(),
-    ];
+    const none = h("section.card", {}, empty("No journal", "Add a journal to list scheduled messages."));
+    return [title, bothLists(true, inQueues, none, await queued())];
   }
-  const page = await get("scheduled", name ? { id: `name:${name}` } : { endpoint, after });
+  const page = await (name ? getNamed(name) : get("scheduled", { endpoint, after }));
   const none = name
     ? empty("No message has this name", "Enter the whole name. The message may have been sent or cancelled.")
     : empty("No scheduled messages in the journal", "Messages that the broker delays itself are not stored there.");
-  const count = status.counts_stale ? "Count unknown" : plural(status.scheduled ?? 0, "scheduled message");
+  const count = status.counts_stale ? "Count unknown" : `${number(status.scheduled ?? 0)} scheduled in the journal`;
   const scope = endpoint ? `Messages for ${endpoint}` : count;
-  return [
-    title,
-    card(
-      name ? "Matching message" : scope,
-      name ? showAll() : pager(page, "scheduled", params),
-      page.items.length ? scheduledTable(page.items) : emptyPage(params, none),
-    ),
-    await queued(),
-  ];
+  const list = card(
+    name ? "Matching message" : scope,
+    name ? showAll() : pager(page, "scheduled", params),
+    page.items.length ? scheduledTable(page.items) : emptyPage(params, none),
+  );
+  return [title, bothLists(!page.items.length, inQueues, list, await queued())];
+}
+
+/** Accepts a name, or the ID that the lists show for it. @param {string} name */
+async function getNamed(name) {
+  const page = await get("scheduled", { id: `name:${name}` });
+  const id = shellUnquote(name.trim()) ?? name.trim();
+  return page.items.length || !id.startsWith("name:") ? page : get("scheduled", { id });
 }
 
 /** @param {Scheduled[]} messages */

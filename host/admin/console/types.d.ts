@@ -4,8 +4,9 @@
 
 export interface Status {
   ready: boolean;
-  reasons: string[];
   problems?: Problem[];
+  notices?: Notice[];
+  pending?: { queued_retries?: number; queued_delayed?: number; held?: number }[];
   counts_stale?: boolean;
   journal: boolean;
   name?: string;
@@ -36,6 +37,12 @@ export interface Problem {
   replicas?: string[];
 }
 
+export interface Notice {
+  level: "good" | "unknown" | "warning";
+  text: string;
+  messages?: "retries" | "dead_letters";
+}
+
 export interface Replica {
   name: string;
   started: string;
@@ -63,15 +70,11 @@ export interface Subscription {
   problem?: string;
   paused?: boolean;
   drops_overflow?: boolean;
-  moving?: boolean;
   local_retries?: number;
-  snoozed?: number;
   held_keys?: number;
   held?: number;
   backlog?: number;
-  backlog_unacked?: number;
   queued_retries?: number;
-  queued_delayed?: number;
   oldest_handler?: string;
   dead_letters?: number;
   duplicates?: number;
@@ -103,7 +106,6 @@ export interface Endpoint {
 
 export interface Profile {
   name?: string;
-  route: "nack" | "copy" | "local" | "ack-timeout" | "none";
   overview: {
     capabilities: string;
     retries: string;

@@ -6,7 +6,7 @@ import { fromNow } from "./format.js";
 
 const tones = {
   good: ["ready", "up", "open", "caught up", "done"],
-  warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped", "partly failed"],
+  warn: ["paused", "tripped", "restarting", "disconnected", "parked", "held", "stopped", "partly failed", "stale"],
   bad: ["not ready", "offline", "down", "lost", "failing", "failed", "blocked"],
 };
 

@@ -170,14 +170,11 @@ func writeLocalRetries(text *strings.Builder, s admin.Status) {
 // writeStored prints the counts of messages in the service's journal and queues.
 func writeStored(text *strings.Builder, s admin.Status) {
 	waiting, scheduled := s.Waiting, s.Scheduled
-	for _, e := range s.Endpoints {
-		for _, sub := range e.Subscriptions {
-			waiting += sub.QueuedRetries
-			scheduled += sub.QueuedDelayed
-		}
+	for _, p := range s.Pending {
+		waiting += p.QueuedRetries
+		scheduled += p.QueuedDelayed
 	}
 	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked\n", waiting, s.Parked)
-	writeUnacked(text, s)
 	if scheduled > 0 {
 		fmt.Fprintf(text, "Scheduled messages: %d\n", scheduled)
 	}
@@ -192,19 +189,6 @@ func writeStored(text *strings.Builder, s admin.Status) {
 	}
 	if len(s.Replicas) > 0 {
 		writeReplicas(text, s)
-	}
-}
-
-// writeUnacked mentions the retries that a broker may hold without counting them as retries. It leaves out
-// subscriptions with messages in flight, because the broker's count lags.
-func writeUnacked(text *strings.Builder, s admin.Status) {
-	for _, e := range s.Endpoints {
-		for _, sub := range e.Subscriptions {
-			if n := sub.BacklogUnacked - sub.QueuedRetries; n > 0 && sub.Counters.InWork == 0 {
-				fmt.Fprintf(text, "Unacked in %s on %s: %d, which wait at the broker for a retry or run on another replica\n",
-					escapeStatusText(sub.Name), escapeStatusText(e.Name), n)
-			}
-		}
 	}
 }
 

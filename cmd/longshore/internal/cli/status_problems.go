@@ -14,7 +14,10 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-// writeVerdict writes whether the service is ready, and its problems.
+// maxNoticeText leaves room for a notice that names ten subscriptions.
+const maxNoticeText = 4 * maxStatusText
+
+// writeVerdict writes whether the service is ready, its problems and its notices.
 func (a *App) writeVerdict(text *strings.Builder, s admin.Status) {
 	verdict, style := "Ready", a.Style.Green
 	if !s.Ready {
@@ -30,6 +33,12 @@ func (a *App) writeVerdict(text *strings.Builder, s admin.Status) {
 	}
 	for _, p := range s.Problems {
 		a.writeProblem(text, p, s.Replicas)
+	}
+	if len(s.Problems) > 0 && len(s.Notices) > 0 {
+		text.WriteString("\n")
+	}
+	for _, n := range s.Notices {
+		fmt.Fprintln(text, term.Escape(n.Text, maxNoticeText))
 	}
 }
 

@@ -95,12 +95,15 @@ Warning: Failing
 	)
 }
 
-func TestStatusShowsRetriesThatOnlyTheBrokerHolds(t *testing.T) {
+func TestStatusShowsTheServicesNoticesAndCountsTheQueuesOfAllReplicas(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "endpoints": [{"name": "in", "subscriptions": [
-			{"name": "busy", "backlog_unacked": 5, "counters": {"in_work": 4}},
-			{"name": "orders", "backlog_unacked": 47}]}]}`)
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "waiting": 1, "pending": [{"queued_retries": 2, "queued_delayed": 4}],
+			"notices": [{"text": "Some wait."}, {"text": "Others may\u001b."}]}`)
 	}))
 	defer server.Close()
-	runSteps(t, step{"status " + server.URL + "#token=t", ExitOK, "0 parked\nUnacked in orders on in: 47, which wait at the broker for a retry"})
+	status := "status " + server.URL + "#token=t"
+	runSteps(t,
+		step{status, ExitOK, "Ready\nSome wait.\nOthers may\\x1b.\n"},
+		step{status, ExitOK, "Retries: 3 waiting, 0 parked\nScheduled messages: 4\n"},
+	)
 }

@@ -31,7 +31,7 @@ func (r *Runtime) ShareProblems(encoded []byte) {
 	}
 }
 
-// Reports returns this replica's name, and the causes that the other replicas have shared.
+// Reports returns this replica's name, and what the other replicas have shared.
 func (s *Status) Reports() (self string, others []diagnosis.Report) {
 	for _, r := range s.Replicas {
 		switch {

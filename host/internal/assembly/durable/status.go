@@ -16,13 +16,14 @@ import (
 
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
 type Status struct {
-	Waiting    int       // copies and stored local retries
-	Scheduled  int       // messages scheduled by the application
-	Parked     int       // copies whose publish has failed
-	Orphaned   int       // messages for endpoints or subscriptions that are not configured
-	OrphanedIn string    // a store that has orphaned messages, such as diagnosis.InRetries
-	NextDue    time.Time // the earliest due time of a stored retry that has not started, or zero
-	Err        error     // see Runtime.Err
+	Waiting       int       // copies and stored local retries
+	WaitingCopies int       // the copies among Waiting
+	Scheduled     int       // messages scheduled by the application
+	Parked        int       // copies whose publish has failed
+	Orphaned      int       // messages for endpoints or subscriptions that are not configured
+	OrphanedIn    string    // a store that has orphaned messages, such as diagnosis.InRetries
+	NextDue       time.Time // the earliest due time of a stored retry that has not started, or zero
+	Err           error     // see Runtime.Err
 
 	Copies      []journaltype.JournalStats // see copies.Status.Endpoints
 	DeadLetters []dlq.Stats
@@ -31,8 +32,9 @@ type Status struct {
 	// OutboxBusy reports that the outbox may have messages for this host, even if Outbox is 0.
 	OutboxBusy bool
 	Replicas   []shared.Replica
-	Self       int64 // the ID of this host in Replicas
-	viewFailed bool  // the latest heartbeat failed, so Replicas is out of date
+	crashed    []shared.Replica // see shared.View
+	Self       int64            // the ID of this host in Replicas
+	viewFailed bool             // the latest heartbeat failed, so Replicas is out of date
 
 	TableBytes map[string]int64 // see shared.View; it must not be modified
 	Lock       *shared.LockWait // see shared.View; it must not be modified
@@ -43,14 +45,15 @@ type Status struct {
 func (r *Runtime) Status() Status {
 	copied, local, named := r.copies.Status(), r.feeder.Status(), r.named.counts()
 	s := Status{
-		Waiting:     copied.Waiting + local.Waiting,
-		Scheduled:   copied.Scheduled + local.Scheduled + named.waiting,
-		Parked:      copied.Parked,
-		Orphaned:    copied.Orphaned + local.Orphaned + named.orphaned,
-		NextDue:     clock.Earliest(copied.NextDue, local.NextDue),
-		Err:         r.Err(),
-		Copies:      copied.Endpoints,
-		DeadLetters: r.letters.latest(),
+		Waiting:       copied.Waiting + local.Waiting,
+		WaitingCopies: copied.Waiting,
+		Scheduled:     copied.Scheduled + local.Scheduled + named.waiting,
+		Parked:        copied.Parked,
+		Orphaned:      copied.Orphaned + local.Orphaned + named.orphaned,
+		NextDue:       clock.Earliest(copied.NextDue, local.NextDue),
+		Err:           r.Err(),
+		Copies:        copied.Endpoints,
+		DeadLetters:   r.letters.latest(),
 	}
 	switch {
 	case copied.Orphaned+local.Orphaned > local.OrphanedScheduled:
@@ -69,7 +72,7 @@ func (r *Runtime) Status() Status {
 
 func (s *Status) addView(view *shared.View) {
 	s.Replicas, s.Self, s.viewFailed = view.Replicas, view.Lease.Owner, view.Err != nil
-	s.TableBytes, s.Lock = view.TableBytes, view.Lock
+	s.TableBytes, s.Lock, s.crashed = view.TableBytes, view.Lock, view.Crashed
 	if view.Err == nil {
 		s.Shortage = view.Shortage
 	}

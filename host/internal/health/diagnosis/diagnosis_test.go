@@ -228,7 +228,7 @@ func manyFindings(text string) (all []Finding) {
 
 func TestSharedFindingsAreSmallAndSayHowManyAreLeftOut(t *testing.T) {
 	for _, text := range []string{"short", strings.Repeat("x", 5000), strings.Repeat("<", 5000)} {
-		encoded := Encode(manyFindings(text))
+		encoded := Encode(manyFindings(text), News{Pending: make([]Pending, 100)})
 		r := Decode("b", encoded)
 		if len(encoded) > MaxBytes || len(r.Findings) == 0 || len(r.Findings)+r.Omitted != 50 {
 			t.Fatalf("got %d bytes, %d findings and %d omitted", len(encoded), len(r.Findings), r.Omitted)
@@ -238,7 +238,7 @@ func TestSharedFindingsAreSmallAndSayHowManyAreLeftOut(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := Encode([]Finding{{Kind: DeadLetters}}); got != nil {
+	if got := Encode([]Finding{{Kind: DeadLetters}}, News{}); got != nil {
 		t.Errorf("shared %s, which every replica finds by itself", got)
 	}
 }
@@ -258,7 +258,7 @@ func TestKindOfANewerReleaseIsListed(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Encode(manyFindings("e")))
+	f.Add(Encode(manyFindings("e"), News{}))
 	f.Add([]byte(`{"findings":[{"kind":"handlers_failing","count":-1,"total":0},{"kind":"blocked","detail":"é"}],"omitted":-3}`))
 	f.Fuzz(func(t *testing.T, encoded []byte) {
 		for _, p := range List([]Report{Decode("b", encoded)}) {

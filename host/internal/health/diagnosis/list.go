@@ -20,6 +20,7 @@ type Report struct {
 	Replica  string // empty unless the journal is shared
 	Findings []Finding
 	Omitted  int // the number of findings that Encode had no room for
+	News
 }
 
 // merged is a problem that one or more replicas have.

@@ -101,6 +101,7 @@ type View struct {
 	At       time.Time // when the heartbeat began
 	Lease    Lease
 	Replicas []Replica // the live replicas, oldest first
+	Crashed  []Replica // the silent replicas that this one has recently taken over from, unless they have returned
 	Pauses   map[core.Destination]Pause
 	// Sources is the record of sources, which includes the moves. It is nil if the schema has none.
 	Sources *sources.Record
