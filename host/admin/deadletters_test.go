@@ -81,18 +81,30 @@ func TestSearchesArePagedNewestFirst(t *testing.T) {
 	}
 }
 
-func TestAnEditOfAnOutdatedLetterIsRefused(t *testing.T) {
+func TestAnEditOfAnOutdatedLetterIsRefusedUnlessItIsARepeat(t *testing.T) {
 	f := newFixture(t)
-	f.storeMessages(core.Message{Payload: []byte("broken")})
-	edit := func(seen string) *http.Request {
-		return request(`POST /api/v1/dead-letters/1/edit {"payload":{"encoding":"text","data":"fixed"},"edited":"` + seen + `"}`)
+	f.storeMessages(core.Message{Payload: []byte("broken"), Headers: core.Headers{{Name: "old"}}})
+	edit := func(changes, seen string) *http.Request {
+		return request(`POST /api/v1/dead-letters/1/edit {` + changes + `"edited":"` + seen + `"}`)
 	}
-	f.expect(edit(""), 200, "")
-	f.expect(edit(""), 409, "someone else")
+	const (
+		nothing  = ""
+		fixed    = `"payload":{"encoding":"text","data":"fixed"},`
+		other    = `"payload":{"encoding":"text","data":"other"},`
+		removal  = `"headers":{"OLD":null},`
+		conflict = "has been edited since"
+	)
+	f.expect(edit(nothing, ""), 200, `"changed":0`)
+	f.expect(edit(fixed, ""), 200, `"changed":1`)
+	f.expect(edit(fixed, ""), 200, `"changed":0`)
+	for _, changes := range []string{nothing, other, removal, fixed + removal} {
+		f.expect(edit(changes, ""), 409, conflict)
+	}
 	var shown struct{ Edited string }
 	f.decode("GET /api/v1/dead-letters/1", &shown)
-	f.expect(edit(shown.Edited), 200, "")
-	f.expect(edit(shown.Edited), 409, "someone else")
+	f.expect(edit(removal, shown.Edited), 200, `"changed":1`)
+	f.expect(edit(removal, shown.Edited), 200, `"changed":0`)
+	f.expect(edit(other, shown.Edited), 409, conflict)
 }
 
 func TestAnEditChangesOnlyWhatItNames(t *testing.T) {

@@ -38,8 +38,9 @@
 // the request arrives over loopback.
 //
 // To protect another person's edit, send the dead letter's "edited" field with yours, or "" if it
-// has none. The response is 409 if the letter has been edited since.
+// has none. The response is 409 if the letter has been edited since, even if your edit is empty. If the
+// letter has your changes already, the response has "changed": 0 instead, so you can repeat a request.
 //
-// A search with "q" may also have "message_id", and then finds the matches of both. A search for
-// text with JSON's punctuation ignores white space.
+// A search with "q" also finds a stored message by its "id". It may also have "message_id", and
+// then finds the matches of both. A search for text with JSON's punctuation ignores white space.
 package admin

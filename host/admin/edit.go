@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -38,8 +39,24 @@ func (p patch) isStale(edited time.Time) bool {
 	return err != nil || !seen.Equal(edited)
 }
 
+func (p patch) isEmpty() bool { return p.Payload == nil && len(p.Headers) == 0 }
+
+// isIn reports whether m has the patch's changes already.
+func (p patch) isIn(m core.Message) bool {
+	edited, err := p.apply(m)
+	if err != nil || !bytes.Equal(edited.Payload, m.Payload) {
+		return false
+	}
+	for name := range p.Headers {
+		if edited.Headers.Has(name) != m.Headers.Has(name) || edited.Headers.Value(name) != m.Headers.Value(name) {
+			return false
+		}
+	}
+	return true
+}
+
 func (p patch) apply(m core.Message) (_ core.Message, err error) {
-	if p.Payload == nil && len(p.Headers) == 0 {
+	if p.isEmpty() {
 		return m, errors.New(`it changes nothing: set "payload" or "headers"`)
 	}
 	if p.Payload != nil {
@@ -90,8 +107,11 @@ func (a deadLetterAPI) edit(r *http.Request) (any, []any, error) {
 	if err != nil {
 		return nil, attrs, err
 	}
-	if p.isStale(l.Edited) {
-		return nil, attrs, errorf(http.StatusConflict, "edit not saved, because someone else has edited dead letter %s meanwhile: open it again to see their change", id)
+	switch stale := p.isStale(l.Edited); {
+	case stale && !p.isIn(l.Message):
+		return nil, attrs, errorf(http.StatusConflict, "edit not saved, because dead letter %s has been edited since you opened it: open it again to see the change", id)
+	case stale, p.isEmpty() && p.Edited != nil: // the client repeats a save whose response was lost, or only checks for a conflict
+		return map[string]int{"changed": 0}, []any{"id", id, "changed", 0}, nil
 	}
 	m, err := p.apply(l.Message)
 	if err != nil {

@@ -140,16 +140,61 @@ test("opens one dialog for a double click, and closes it on Back", async () => {
   }
 });
 
-test("tells the second of two people who edit a dead letter", async () => {
+/** @param {string} data */
+const asText = (data) => ({ encoding: "text", data });
+
+test("tells the second of two people who edit a dead letter, even if they have typed nothing", async () => {
   const id = await openLetter("refunds");
   await click("Edit");
-  await dialog.getByLabel("Payload").fill("second");
-  await post(`dead-letters/${id}/edit`, { payload: { encoding: "text", data: "first" } });
-  await click("Save and replay", dialog);
-  await see(/someone else has edited/);
+  await dialog.waitFor();
+  await post(`dead-letters/${id}/edit`, { payload: asText("first") });
+  for (const typed of [undefined, "second"]) {
+    if (typed) await dialog.getByLabel("Payload").fill(typed);
+    await Promise.all([page.waitForResponse(/\/edit$/), click("Save and replay", dialog)]);
+    await see(/has been edited since you opened it/);
+    await dialog.locator("button:focus", { hasText: "Save and replay" }).waitFor();
+  }
   assert.equal(await dialog.getByLabel("Payload").inputValue(), "second");
+  assert.deepEqual((await list("replays")).items, []);
   await click("Go back", dialog);
   await see("first");
+});
+
+/** Saves an edit of a dead letter, and loses the response. @param {string} payload */
+const saveUnanswered = async (payload) => {
+  const id = await openLetter("refunds");
+  await click("Edit");
+  await dialog.getByLabel("Payload").fill(payload);
+  await page.route(/\/edit$/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await click("Save and replay", dialog);
+  await dialog.getByText("The service does not answer").waitFor();
+  return id;
+};
+
+test("does not replay another person's edit that has followed a save without a response", async () => {
+  const id = await saveUnanswered("third");
+  await post(`dead-letters/${id}/edit`, { headers: { note: asText("theirs") } });
+  await click("Save and replay", dialog);
+  await see(/has another edit too/);
+  await click("Go back", dialog);
+});
+
+test("recognizes a save whose response was lost, and replays it", async () => {
+  await saveUnanswered("fourth");
+  await click("Save and replay", dialog);
+  await see("The edit was saved. Replay requested.");
+  await see("Failed replays");
+});
+
+test("lists the IDs of the dead letters that it is about to delete, and their error once", async () => {
+  await follow("Similar failures");
+  await page.getByLabel("Select all").check();
+  await see("30 selected");
+  const ids = await page.locator("tbody .id").allTextContents();
+  await click("Delete", page.locator(".toolbar"));
+  await dialog.getByText(`IDs: ${ids.join(", ")}`).waitFor();
+  assert.equal(await dialog.getByText("card declined").count(), 1);
+  await click("Go back", dialog);
 });
 
 test("names dlq edit for a payload that is too large", async () => {
@@ -169,9 +214,9 @@ test("says that a restart ends a pause, that a replay waits for it, and that the
   await click("Replay", dialog);
   await see(/^Subscription mail is paused. The replay continues/);
   await open("dead-letters");
-  await row("0 of 1 succeeded").getByText("waiting").waitFor();
+  await row("mail on in").getByText("waiting", { exact: true }).waitFor();
   await post("subscriptions/resume", { endpoint: "in", subscription: "mail" });
-  await row("0 of 1 succeeded, 1 failed").locator(".badge.bad", { hasText: "failed" }).waitFor();
+  await row("mail on in").locator(".badge.bad", { hasText: "failed" }).waitFor();
 });
 
 test("does not call a list empty if only its second page is", async () => {

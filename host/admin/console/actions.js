@@ -59,6 +59,7 @@ export function ask(title, content, submit, action, dismiss = "Go back") {
   cancel.onclick = () => dialog.close();
   form.onsubmit = async (event) => {
     event.preventDefault();
+    const focused = /** @type {HTMLElement | null} */ (document.activeElement);
     actions.toggleAttribute("disabled", true);
     try {
       dialog.close(await action(new FormData(form)));
@@ -66,6 +67,7 @@ export function ask(title, content, submit, action, dismiss = "Go back") {
       render(problem, errorText(error));
     }
     actions.toggleAttribute("disabled", false);
+    if (dialog.open) focused?.focus(); // a button loses the focus while it is disabled
   };
   render(form, [h("h2", {}, title), content, problem, actions]);
   dialog.ariaLabel = title;

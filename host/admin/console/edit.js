@@ -2,10 +2,13 @@
 
 /** @import { Excerpt, Frame, Header, Letter } from "./types.js" */
 import { ask, button } from "./actions.js";
-import { post } from "./api.js";
+import { getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { errorText } from "./format.js";
 import { targetField } from "./replays.js";
+
+/** The service adjusts these headers to an edited payload. */
+const payloadHeaders = ["content-type", "x-longshore-schema"];
 
 /** @param {Letter} letter */
 export function editButton(letter) {
@@ -29,8 +32,10 @@ async function edit(letter) {
     async () => {
       // Only changes are sent, because this page may not have the exact values.
       const patch = { payload: payload.change(), headers: headers.changes() };
+      // An empty patch is sent too, so that the replay cannot use an edit that the user has not seen.
+      const { changed } = await post(`dead-letters/${letter.id}/edit`, { ...patch, edited: letter.edited ?? "" });
       if (!patch.payload && !Object.keys(patch.headers).length) return "Nothing was changed.";
-      await post(`dead-letters/${letter.id}/edit`, { ...patch, edited: letter.edited ?? "" });
+      if (!changed) await checkRest(letter, patch);
       return "The edit was saved.";
     },
   );
@@ -39,6 +44,22 @@ async function edit(letter) {
     throw new Error(`${saved} The replay failed: ${errorText(error)}`);
   });
   return `${saved} Replay requested.`;
+}
+
+/**
+ * Fails if the parts that a patch leaves alone have changed. Call it if the letter had the patch's changes
+ * already, as after a save whose response was lost, because another edit may have followed that one.
+ * @param {Letter} opened
+ * @param {{payload?: object, headers: object}} patch
+ */
+async function checkRest(opened, patch) {
+  const named = [...Object.keys(patch.headers), ...(patch.payload ? payloadHeaders : [])].map((n) => n.toLowerCase());
+  const rest = (/** @type {Letter} */ { payload, headers = [] }) =>
+    JSON.stringify([patch.payload ?? payload, headers.filter(({ name }) => !named.includes(name.toLowerCase()))]);
+  const current = await getOne("dead-letters", opened.id);
+  if (current && rest(current) !== rest(opened)) {
+    throw new Error("Your changes are saved, but the dead letter has another edit too. Open it again to see that.");
+  }
 }
 
 /** @param {Excerpt} payload */

@@ -33,9 +33,11 @@ export function exportButton(label, choose) {
 }
 
 /** @param {Choice} choice */
-function subject({ sources }) {
-  const lines = sources.map((s) => [h("p", {}, source(s)), h("code", {}, s.error)]);
-  return h("div.subject", {}, lines);
+function subject({ selection, sources }) {
+  const ids = "ids" in selection && h("p", {}, selection.ids.length > 1 ? "IDs: " : "ID: ", selection.ids.join(", "));
+  const distinct = new Map(sources.map((s) => [JSON.stringify([s.endpoint, s.subscription, s.error]), s]));
+  const lines = [...distinct.values()].map((s) => [h("p", {}, source(s)), h("code", {}, s.error)]);
+  return [ids, h("div.subject", {}, lines)];
 }
 
 /** Offers the running subscriptions as the target of a replay. @param {Source[]} sources */
