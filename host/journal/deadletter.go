@@ -66,7 +66,7 @@ func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (tota
 		}
 		if n > 0 {
 			id := groups[k]
-			last[id] = max(last[id], saved)
+			last[id] = max(last[id], stored.Nanos(l.Time))
 		}
 		added[groups[k]] += n
 		total += int(n)

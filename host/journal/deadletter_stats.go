@@ -14,7 +14,7 @@ func (j *Journal) DeadLetterStats(ctx context.Context) (all []dlq.Stats, err err
 	var s dlq.Stats
 	var oldest int64
 	err = j.db.read(ctx, func() error {
-		return j.db.eachRow(`SELECT endpoint, subscription, sum(size), min((SELECT time FROM letters WHERE group_id = g.id ORDER BY id LIMIT 1))
+		return j.db.eachRow(`SELECT endpoint, subscription, sum(size), min((SELECT `+letterTime+` FROM letters WHERE group_id = g.id ORDER BY id LIMIT 1))
 			FROM letter_groups g WHERE size > 0 GROUP BY 1, 2 ORDER BY 1, 2`, nil, []any{&s.Endpoint, &s.Subscription, &s.Count, &oldest},
 			func() bool {
 				s.Oldest = time.Unix(0, oldest)

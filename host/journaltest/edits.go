@@ -88,6 +88,12 @@ func checkImport(s *suite) {
 	equal(s, "imported letters", got, want)
 	equal(s, "imported letters before a time", len(s.deadLetters(journal.DeadLetterFilter{Until: timeAt(1)})), 2)
 	equal(s, "groups", s.groupSummaries(), []string{"2 late"})
+	lastOfGroup := func() int64 { return must(s.admin.DeadLetterGroups(s.ctx, allLetters))[0].Last.Unix() }
+	equal(s, "the group's last time after an import", lastOfGroup(), timeAt(0).Unix())
 	equal(s, "imported letters that expire by their old time", s.expire(timeAt(1)), 0)
 	equal(s, "imported letters that expire later", s.expire(time.Now().Add(time.Minute)), 2)
+	twin.Time = timeAt(5)
+	s.addLetters(twin)
+	must(s.editor.AddDeadLetters(s.ctx, want))
+	equal(s, "the group's last time after an import of older letters", lastOfGroup(), timeAt(5).Unix())
 }
