@@ -72,7 +72,19 @@ func errorLine(status int, output []byte) string {
 			return string(bytes.ToValidUTF8(line[:min(len(line), maxLineBytes)], nil))
 		}
 	}
-	return string(bytes.ToValidUTF8(lastBytes(bytes.TrimSpace(last), maxLineBytes), nil))
+	return string(bytes.ToValidUTF8(bothEnds(bytes.TrimSpace(last)), nil))
+}
+
+// bothEnds shortens a line to maxLineBytes. Its start says what failed, and its end often says why.
+func bothEnds(line []byte) []byte {
+	const (
+		gap  = "..."
+		half = (maxLineBytes - len(gap)) / 2
+	)
+	if len(line) <= maxLineBytes {
+		return line
+	}
+	return slices.Concat(line[:half], []byte(gap), lastBytes(line, half))
 }
 
 // find returns the trace's error, or nil if the output has no such trace.

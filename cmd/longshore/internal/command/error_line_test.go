@@ -67,6 +67,7 @@ main.main()
 	"a Ruby warning":       {"a.rb:7:in `load': warning: already initialized constant X\ngiving up\n", "giving up"},
 	"JSON":                 {"{\n  \"error\": 1\n}\n", "}"},
 	"nothing":              {" \n", ""},
+	"long line":            {"no card " + strings.Repeat("x", 300) + " for Ada", "no card " + strings.Repeat("x", 118) + "..." + strings.Repeat("x", 118) + " for Ada"},
 	"long error":           {"Error: " + strings.Repeat("x", 300) + "\n    at a.js:1:1", "Error: " + strings.Repeat("x", 249)},
 }
 
