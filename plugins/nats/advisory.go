@@ -5,6 +5,7 @@ package nats
 import (
 	"cmp"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -18,6 +19,7 @@ const advisoryPrefix = "$JS.EVENT.ADVISORY."
 type advisory struct {
 	Domain   string `json:"domain"`
 	Stream   string `json:"stream"`
+	Consumer string `json:"consumer"` // empty if the event concerns the stream
 	Sequence uint64 `json:"stream_seq"`
 	Reason   string `json:"reason"`
 }
@@ -33,7 +35,7 @@ func (s *session) parseAdvisory(m *nats.Msg) (a advisory, ok bool) {
 	return a, unknown || a.Domain == domain
 }
 
-// deletions notifies readers when their stream is deleted. All readers share one NATS subscription for
+// deletions notifies readers when their stream or consumer is deleted. All readers share one NATS subscription for
 // this, because a server can limit the number of subscriptions.
 type deletions struct {
 	subscribe sync.Once
@@ -41,13 +43,13 @@ type deletions struct {
 	readers   sync.Map // the set of readers to notify, with keys of type *reader
 }
 
-// watch registers r to be notified if its stream is deleted, until stop is called.
+// watch registers r to be notified if its stream or consumer is deleted, until stop is called.
 func (d *deletions) watch(r *reader) (stop func(), err error) {
 	s := r.session
 	d.subscribe.Do(func() {
-		_, d.err = s.conn.Subscribe(advisoryPrefix+"STREAM.DELETED.*", func(m *nats.Msg) {
+		_, d.err = s.conn.Subscribe(advisoryPrefix+"*.DELETED.>", func(m *nats.Msg) {
 			if a, ok := s.parseAdvisory(m); ok {
-				d.notify(a.Stream)
+				d.notify(a)
 			}
 		})
 	})
@@ -58,15 +60,17 @@ func (d *deletions) watch(r *reader) (stop func(), err error) {
 	return func() { d.readers.Delete(r) }, nil
 }
 
-func (d *deletions) notify(stream string) {
+func (d *deletions) notify(deleted advisory) {
 	for key := range d.readers.Range {
-		if r := key.(*reader); r.origin.stream == stream {
-			r.failAsDeleted()
+		r := key.(*reader)
+		if deleted.Stream == r.origin.stream && (deleted.Consumer == "" || deleted.Consumer == r.origin.name) {
+			r.origin.closed.Store(true)
+			r.sub.Fail(r.deleted())
 		}
 	}
 }
 
-// watchAdvisories logs each unacked message that the server stops redelivering. It also ends Read
+// watchAdvisories reports each unacked message that the server stops redelivering. It also ends Read
 // if the consumer or stream is deleted, because a late ack could otherwise remove an unrelated
 // message from a recreated stream.
 func (r *reader) watchAdvisories() (stop func(), err error) {
@@ -74,7 +78,10 @@ func (r *reader) watchAdvisories() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	sub, err := r.session.conn.Subscribe(advisoryPrefix+"CONSUMER.*."+r.origin.stream+"."+r.origin.name, r.handleAdvisory)
+	// The consumer's replicas form a queue group, so that only one of them counts a loss. Its name
+	// differs from that of another domain's consumer.
+	group := "longshore-" + strconv.FormatInt(r.origin.created.UnixNano(), 10)
+	sub, err := r.session.conn.QueueSubscribe(advisoryPrefix+"CONSUMER.*."+r.origin.stream+"."+r.origin.name, group, r.handleAdvisory)
 	if err != nil {
 		stopDeletions()
 		return nil, err
@@ -92,21 +99,15 @@ func (r *reader) handleAdvisory(m *nats.Msg) {
 	}
 	switch a, ok := r.session.parseAdvisory(m); {
 	case !ok:
-	case event == "DELETED":
-		r.failAsDeleted()
 	case event == "MAX_DELIVERIES":
-		r.logLoss(a.Sequence, "the consumer's max_deliver was reached")
+		r.reportLoss(a.Sequence, "the consumer's max_deliver was reached")
 	case event == "MSG_TERMINATED" && a.Reason != "": // an empty reason means that the host rejected the message, and logged that
-		r.logLoss(a.Sequence, a.Reason)
+		r.reportLoss(a.Sequence, a.Reason)
 	}
 }
 
-func (r *reader) failAsDeleted() {
-	r.origin.closed.Store(true)
-	r.sub.Fail(r.deleted())
-}
-
-func (r *reader) logLoss(sequence uint64, reason string) {
+func (r *reader) reportLoss(sequence uint64, reason string) {
+	r.session.lost.Add(1)
 	r.session.log.Error("the server will not redeliver an unacked message",
 		"stream", r.origin.stream, "consumer", r.origin.name, "sequence", sequence, "reason", reason)
 }

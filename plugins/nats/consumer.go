@@ -22,9 +22,6 @@ import (
 // consumer keep its position across a reconnect, and removes the consumer after a crash.
 const temporaryLifetime = 5 * time.Minute
 
-// clockSkew is how far the server's clock may be behind ours.
-const clockSkew = time.Minute
-
 func temporaryName(instanceID string, subscription uint32) string {
 	return fmt.Sprintf("longshore-temporary-%s-%d", instanceID, subscription)
 }
@@ -69,11 +66,7 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		if !sub.Opened.IsZero() && !o.Temporary {
 			s.log.Warn("the consumer is gone and will be recreated; expect duplicates", "stream", stream.Name, "consumer", want.Name)
-			// Start from the time when the subscription first opened. Starting at the current end of the
-			// stream would skip unread messages.
-			if want.DeliverPolicy == jetstream.DeliverNewPolicy {
-				want.DeliverPolicy, want.OptStartTime = jetstream.DeliverByStartTimePolicy, new(sub.Opened.Add(-clockSkew))
-			}
+			want = s.openings.replacement(s.subscriptionID(sub), found.CachedInfo(), want)
 		}
 		consumer, err = s.createConsumer(ctx, stream.Name, want)
 	}
@@ -91,6 +84,7 @@ func (s *session) openConsumer(ctx context.Context, sub *driver.Subscription, o 
 	caps.MaxHold = min(caps.MaxHold, config.AckWait)
 	caps.MaxDeliveries = uint32(min(max(int64(config.MaxDeliver), 0), math.MaxUint32))
 	caps.Durable = caps.Durable && stream.Storage == jetstream.FileStorage && !config.MemoryStorage
+	s.openings.record(s.subscriptionID(sub), found.CachedInfo(), config)
 	s.warnOfLimits(sub, config, stream)
 	return consumer, nil
 }
@@ -163,7 +157,8 @@ func (s *session) warnOfLimits(sub *driver.Subscription, c *jetstream.ConsumerCo
 	}
 	discardsOld := stream.Discard == jetstream.DiscardOld && (stream.MaxMsgs > 0 || stream.MaxBytes > 0)
 	if discardsOld || stream.MaxAge > 0 || stream.MaxMsgsPerSubject > 0 && !stream.DiscardNewPerSubject || stream.AllowMsgTTL {
-		s.log.Warn("the stream's limits delete old messages even if they are unread; watch the backlog",
+		s.log.Warn("the stream's limits delete old messages even if they are unread or wait for a retry; watch the backlog, "+
+			"and set retry: local (host.LocalRetries) to keep retries in the journal",
 			"stream", stream.Name, "max_age", stream.MaxAge, "max_msgs", stream.MaxMsgs, "max_bytes", stream.MaxBytes)
 	}
 }

@@ -4,6 +4,7 @@ package nats_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -46,7 +48,7 @@ func TestExistingConsumerNarrowsCapabilitiesAndStaysUnchanged(t *testing.T) {
 		t.Error(diff)
 	}
 	f.awaitLog("WARN", "max_ack_pending=1000")
-	f.awaitLog("WARN", "max_age=1h")
+	f.awaitLog("WARN", "max_age=1h", "wait for a retry", "retry: local")
 }
 
 func TestUnsuitableConsumerIsRefused(t *testing.T) {
@@ -128,6 +130,69 @@ func TestMessagesThatTheServerGivesUpOnAreLogged(t *testing.T) {
 	sub.expect("next")
 	f.awaitLog("ERROR", "sequence=1", "deleted")
 	f.awaitLog("ERROR", "sequence=2", "max_deliver")
+}
+
+func TestRetriesThatTheStreamDeletesAreCountedOnceAsLost(t *testing.T) {
+	t.Parallel()
+	for name, lower := range map[string]func(*jetstream.StreamConfig){
+		"max_msgs": func(c *jetstream.StreamConfig) { c.MaxMsgs = 1 },
+		"max_age":  func(c *jetstream.StreamConfig) { c.MaxAge, c.Duplicates = time.Second, time.Second },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const failing = 5
+			f := newFixture(t)
+			f.createStream(jetstream.StreamConfig{})
+			var replicas []*servicetest.Service
+			for range 2 {
+				s, in := f.service()
+				s.Handle(in.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(host.RetryAfter(time.Hour, errors.New("busy"))))
+				s.Start()
+				replicas = append(replicas, s)
+			}
+			f.produce(slices.Repeat([]string{"fails"}, failing)...)
+			waittest.Until(t, "all have failed", func() bool { return len(replicas[0].Runs())+len(replicas[1].Runs()) == failing })
+			_, err := f.js.Publish(t.Context(), f.name+".other", nil)
+			check(t, err)
+			config := f.stream().CachedInfo().Config
+			lower(&config)
+			_, err = f.js.UpdateStream(t.Context(), config)
+			check(t, err)
+
+			lost := func() uint64 { return replicas[0].Health().Endpoints[0].Lost + replicas[1].Health().Endpoints[0].Lost }
+			waittest.Until(t, "the losses are counted", func() bool { return lost() >= failing })
+			waittest.Until(t, "the losses are a problem", func() bool { return hasProblem(replicas[0], "lost") || hasProblem(replicas[1], "lost") })
+			for _, s := range replicas {
+				s.Cancel()
+				s.ExpectCleanExit()
+			}
+			if got := lost(); got != failing {
+				t.Errorf("got %d lost messages, want %d", got, failing)
+			}
+		})
+	}
+}
+
+func hasProblem(s *servicetest.Service, kind string) bool {
+	return slices.ContainsFunc(s.Health().Problems, func(p host.Problem) bool { return p.Kind == kind })
+}
+
+func TestPausedConsumerWithABacklogIsAProblem(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	f.createConsumer(jetstream.ConsumerConfig{PauseUntil: new(time.Now().Add(time.Hour))})
+	f.produce("waits")
+	s, in := f.service()
+	s.Handle(in.Subscription(f.name, host.Options(options{Group: "g"})), servicetest.Always(nil))
+	s.Launch()
+	s.Eventually("the pause is reported", func() bool {
+		h := s.Health()
+		return !h.Ready && len(h.Problems) > 0 && len(s.Log.Lines("WARN", "is paused until", "nats consumer resume")) > 0
+	})
+	_, err := f.js.ResumeConsumer(t.Context(), f.name, "g")
+	check(t, err)
+	s.AwaitRuns(1)
+	s.Eventually("the service is ready again", s.Ready)
+	s.Stop()
 }
 
 // awaitRenewals waits until leases of the fixture's messages have been extended n more times.
@@ -296,6 +361,41 @@ func TestDeletedConsumerIsRecreatedWithoutSkippingMessages(t *testing.T) {
 	check(t, f.js.DeleteConsumer(t.Context(), f.name, "g"))
 	sub.expect("unread")
 	f.awaitLog("WARN", "will be recreated")
+}
+
+func TestDeletedConsumerIsRecreatedWithItsOwnConfiguration(t *testing.T) {
+	t.Parallel()
+	for name, config := range map[string]jetstream.ConsumerConfig{
+		"new":      {DeliverPolicy: jetstream.DeliverNewPolicy},
+		"sequence": {DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.createStream(jetstream.StreamConfig{})
+			f.produce("old", "old")
+			config.MaxDeliver, config.Description = 7, "the operator's"
+			f.createConsumer(config)
+			sub := f.subscribe(f.name, options{Group: "g"})
+			f.produce("unread")
+			check(t, f.js.DeleteConsumer(t.Context(), f.name, "g"))
+			sub.expect("unread")
+			if got := f.consumerInfo().Config; got.MaxDeliver != config.MaxDeliver || got.Description != config.Description {
+				t.Errorf("got %+v, want the earlier configuration", got)
+			}
+		})
+	}
+}
+
+func TestStartSequenceIsNotAppliedToARecreatedStream(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	f.produce("old", "old")
+	f.createConsumer(jetstream.ConsumerConfig{DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: 3})
+	sub := f.subscribe(f.name, options{Group: "g"})
+	check(t, f.js.DeleteStream(t.Context(), f.name))
+	f.createStream(jetstream.StreamConfig{})
+	f.produce("1", "2", "3")
+	sub.expect("1", "2", "3")
 }
 
 func TestTemporaryLeavesAnInterestStreamAsItWas(t *testing.T) {

@@ -29,6 +29,10 @@
 //
 // It must also be a pull consumer for exactly the subscription's subject, with explicit acks.
 //
+// If the consumer is deleted while the plugin runs, the plugin recreates it with the same
+// configuration. The deliver policies new, last and last_per_subject then become the time at which
+// the subscription opened.
+//
 // # Order
 //
 // A crash or a network fault can lose deliveries. With KeepOrder, the subscription then waits up to
@@ -60,8 +64,8 @@
 //  2. Import it under a prefix, and set api_prefix to that prefix. Use the prefix instead of
 //     $JS.API in permissions.
 //  3. Import $JS.ACK.> and the subjects that you publish to, as services with unchanged names.
-//  4. Import $JS.EVENT.ADVISORY.>, so that the service can log the messages that the server gives
-//     up on.
+//  4. Import $JS.EVENT.ADVISORY.>, so that the service can report the messages that the server
+//     gives up on.
 //
 // # Synadia Cloud
 //

@@ -12,7 +12,7 @@ import (
 )
 
 // A server can limit the NATS subscriptions of a connection. A session needs three: for API
-// responses, publish confirmations and deleted streams. Each reader needs two more: for its pull and
+// responses, publish confirmations and deletions. Each reader needs two more: for its pull and
 // its consumer's advisories. The client subscribes for pulls and confirmations only when it needs
 // them, so placeholders reserve those subscriptions. A limit that is too low then fails at startup.
 

@@ -139,7 +139,8 @@ func (s *session) deleteTemporary(ctx context.Context, info *jetstream.ConsumerI
 }
 
 // backlog returns the number of undelivered and unacked messages. It also restarts Read if the
-// consumer was deleted or reconfigured, because an open pull may not detect that.
+// consumer was deleted or reconfigured, because an open pull may not detect that. A pull does not show
+// a pause either, so backlog reports one that holds up messages.
 func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	began := time.Now()
 	current, err := r.session.lookUp(ctx, r.origin)
@@ -155,6 +156,12 @@ func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 		r.sub.Fail(transient(core.FaultConflict, "consumer %s was changed", r.origin.name))
 	}
 	unread := int(min(current.NumPending, math.MaxInt32))
+	if until := current.Config.PauseUntil; current.Paused && until != nil && unread+current.NumAckPending > 0 {
+		r.sub.SetProblem(transient(core.FaultUnavailable, "consumer %s of stream %s is paused until %s; end the pause with nats consumer resume",
+			r.origin.name, r.origin.stream, until.UTC().Format(time.RFC3339)))
+	} else {
+		r.sub.SetProblem(nil)
+	}
 	return pluginapi.Stats{Backlog: unread + current.NumAckPending, BacklogUnacked: current.NumAckPending, CountedAt: began}, nil
 }
 

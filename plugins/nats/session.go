@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/internal/abortive"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
@@ -33,6 +34,7 @@ type session struct {
 	settings   *settings.Settings
 	log        *slog.Logger
 	instanceID string
+	lost       *pluginapi.LossCounter
 
 	socket net.Conn
 	conn   *nats.Conn
@@ -47,6 +49,7 @@ type session struct {
 
 	denials    denials
 	ackDenials *ackDenials
+	openings   *openings
 	deletions  deletions
 	publisher  publisher
 	quorum     quorum // tracks whether the cluster has a leader; only Ping uses it
@@ -57,8 +60,8 @@ type dialerFunc func(network, address string) (net.Conn, error)
 
 func (f dialerFunc) Dial(network, address string) (net.Conn, error) { return f(network, address) }
 
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings], denied *ackDenials) (driver.Session, error) {
-	s := &session{settings: e.Settings, log: e.Logger, instanceID: e.InstanceID, ackDenials: denied}
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings], denied *ackDenials, opened *openings) (driver.Session, error) {
+	s := &session{settings: e.Settings, log: e.Logger, instanceID: e.InstanceID, lost: e.Lost, ackDenials: denied, openings: opened}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.publisher.init(s)
 	if err := s.connect(ctx); err != nil {

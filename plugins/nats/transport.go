@@ -28,6 +28,7 @@ const (
 // New returns the transport.
 func New() pluginapi.Transport {
 	denied := &ackDenials{byConsumer: make(map[consumerID]ackDenial)}
+	opened := &openings{bySubscription: make(map[subscriptionID]opening)}
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		OriginFormat: "stream sequence {uint:8}", // formats the sequence number at the start of a delivery's identity
@@ -49,7 +50,7 @@ func New() pluginapi.Transport {
 		CheckSource:         checkSource,
 		CheckDestination:    checkDestination,
 		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
-			return dial(ctx, e, denied)
+			return dial(ctx, e, denied, opened)
 		},
 	}.Transport()
 }
