@@ -35,6 +35,12 @@
 // Publishing a copy needs write permission on amq.default. So does a circuit breaker without a
 // journal, which republishes a failed probe that is near the delivery limit.
 //
+// # Consumer timeout
+//
+// A handler has overrun the timeout if the broker takes its message back after consumer_timeout, or
+// takes the same message back twice. Until the service restarts, redelivered messages are then stored
+// in the journal before they run. On a classic queue, only those whose handlers were running are stored.
+//
 // # Replies
 //
 // A reply to a missing queue is refused as not found, which the host takes to mean that the requester

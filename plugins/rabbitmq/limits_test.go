@@ -33,6 +33,8 @@ func TestBrokerLimits(t *testing.T) {
 		"application:set_env(rabbit, consumer_timeout, %d), application:set_env(rabbit, channel_tick_interval, 200).", consumerTimeout.Milliseconds()))
 	for name, test := range map[string]func(*fixture){
 		"the consumer timeout voids deliveries":        testConsumerTimeout,
+		"a longer job finishes on a quorum queue":      func(f *fixture) { testLongJob(f, "quorum") },
+		"a longer job finishes on a classic queue":     func(f *fixture) { testLongJob(f, "classic") },
 		"a pause costs one delivery at most":           testPause,
 		"a probing circuit breaker loses no message":   testProbingBreaker,
 		"a missing dead-letter queue loses no message": testMissingDeadLetterQueue,
@@ -93,6 +95,36 @@ func testConsumerTimeout(f *fixture) {
 	if got := f.receive(sub, 1)[0].Attempt; got < 2 {
 		f.t.Errorf("the redelivery has attempt %d", got)
 	}
+}
+
+// The subscription does not declare the broker's timeout, which the first job exceeds.
+func testLongJob(f *fixture, queueType string) {
+	const n = 11
+	queue := f.queue("q", queueType)
+	f.inject("", queue, numbered(n)...)
+	s, in := f.service()
+	var finished sync.Map
+	s.Handle(in.Subscription(queue, host.Options(settings.SubscribeOptions{QueueType: queueType})), func(m *host.Message[[]byte]) error {
+		if string(m.Value) == "0" {
+			time.Sleep(2 * consumerTimeout)
+		}
+		finished.Store(string(m.Value), nil)
+		return nil
+	})
+	s.Start()
+	s.Eventually("the long job is stored", func() bool { return len(s.Log.Lines("redelivered messages now run from the journal")) > 0 })
+	for i := range n {
+		s.Eventually(fmt.Sprint("message ", i, " is handled"), func() bool {
+			_, ok := finished.Load(fmt.Sprint(i))
+			return ok
+		})
+	}
+	s.Eventually("no message is left", func() bool {
+		h := s.Health()
+		return h.Waiting == 0 && h.Endpoints[0].Subscriptions[0].Counters.InWork == 0 && f.inspect(queue).Messages == 0
+	})
+	s.Cancel()
+	s.ExpectCleanExit()
 }
 
 func testPause(f *fixture) {

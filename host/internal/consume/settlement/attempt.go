@@ -39,6 +39,8 @@ type attempt struct {
 
 	deliveries uint32 // the broker's delivery count, before correctCount
 	corrected  bool   // correctCount has made this the last attempt
+
+	overrunNoted bool // noteOverrun has counted the current run; guarded by the lock
 }
 
 // admission says whether the handler may run, or else why not.

@@ -35,6 +35,7 @@ type history struct {
 	lastAttempts  recent[uint32] // messages whose last attempt this process has run
 	firstFailures recent[time.Time]
 	spans         recent[string]
+	overruns      overruns // guarded by the executor's lock
 	warned        sync.Once
 }
 

@@ -35,7 +35,7 @@ type ownershipWatch struct {
 
 // Run notes that a handler is about to get the delivery. cancel cancels that handler.
 func (a *attempt) Run(cancel func(cause error)) {
-	a.cancel = cancel
+	a.cancel, a.overrunNoted = cancel, false
 	a.item.SetRunning(true)
 	if until, limited := a.item.OwnedUntil(); limited {
 		a.e.watchOwnership(until)
@@ -82,6 +82,7 @@ func (e *Executor) StopReassigned() {
 		case s.waiter.detached:
 			s.waiter.notify(reassigning)
 		case s.cancel != nil:
+			s.noteOverrun()
 			if err := s.reassigned(); err != nil {
 				s.cancel(err)
 				s.cancel, cause = nil, err

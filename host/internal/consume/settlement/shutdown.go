@@ -166,6 +166,9 @@ func (e *Executor) CanStore() bool { return e.rules.Journal }
 // NeedsRescue reports whether a queued item must be stored, because a few more restarts would make the source
 // discard it. A crash gives no warning, so a redelivered item does not wait for a shutdown.
 func (e *Executor) NeedsRescue(item *stream.Item) bool {
+	if e.followsOverrun(item) {
+		return true
+	}
 	if item.Caps.MaxDeliveries == 0 || !item.Returns() {
 		return false
 	}
