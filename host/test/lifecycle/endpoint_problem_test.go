@@ -85,6 +85,21 @@ func (b *topicBroker) FindDestination(ctx context.Context, to pluginapi.Target) 
 	return b.fault(to.Name)
 }
 
+func TestEachNewReasonOfASubscriptionThatIsDownIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s := new(topicBroker), rig.NewService(t)
+		host.Handle(b.attach(s, false).Subscription("orders"), rig.Acks)
+		s.Serve(t)
+		for _, reason := range []string{"the queue was deleted", "the queue has another type"} {
+			b.faults.Store("orders", &core.Fault{Code: core.FaultConflict, Message: reason, Transient: true})
+			time.Sleep(5 * time.Minute)
+			if got := s.Log.Lines("level=WARN", "L-STREAM", "subscription=orders", reason); len(got) != 1 {
+				t.Errorf("got %q, want one line with %q", got, reason)
+			}
+		}
+	})
+}
+
 func TestDeletedTopicAffectsOnlyItsSubscription(t *testing.T) {
 	for _, test := range []struct {
 		name  string

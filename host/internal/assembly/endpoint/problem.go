@@ -44,7 +44,7 @@ func (sub *Subscription) setUnopened(old *problem, cause error) {
 	sub.supervisor.o.Log.Warn("subscription could not be opened", "subscription", sub.name(), "code", fate.LogStream.String(), "error", cause)
 }
 
-// setProblem records the plugin's reason, or a recovery if it is empty. It logs when a problem begins and ends.
+// setProblem records the plugin's reason, or a recovery if it is empty. It logs each change.
 func (sub *Subscription) setProblem(reason string) {
 	o, old := &sub.supervisor.o, sub.problem.Load()
 	reason = errtext.Screenful(reason)
@@ -52,9 +52,10 @@ func (sub *Subscription) setProblem(reason string) {
 	case old == nil && reason != "":
 		sub.problem.Store(&problem{reason, time.Now()})
 		o.Log.Warn("subscription is down", "subscription", sub.name(), "code", fate.LogStream.String(), "reason", reason)
-	case old == nil:
-	case reason != "": // the problem continues; keep the newest reason
+	case old == nil, old.reason == reason:
+	case reason != "":
 		sub.problem.Store(&problem{reason, old.since})
+		o.Log.Warn("subscription is still down", "subscription", sub.name(), "code", fate.LogStream.String(), "reason", reason)
 	default:
 		sub.problem.Store(nil)
 		if state := sub.o.Consumer.State(); state.Attached && !state.Ended && !o.Host.Stopping() { // the end of a stream also clears the problem, but is no recovery
