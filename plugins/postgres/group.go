@@ -84,12 +84,13 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 
 // join returns the ID of a group, which it creates if necessary.
 func (s *session) join(ctx context.Context, g group, existed bool) (id int32, err error) {
-	var created, isFirst bool
-	const query = "SELECT * FROM longshore_queue.join_group($1, $2, $3)"
+	var created, isFirst, hasBacklog bool
+	const query = `SELECT *, CASE WHEN created THEN EXISTS (SELECT FROM longshore_queue.messages WHERE topic = $1 AND slot >= 0) ELSE false END
+		FROM longshore_queue.join_group($1, $2, $3)`
 	if err := s.db.transact(ctx, func(b *pgx.Batch) {
 		// Make the commit durable. If a crash undid a new group, it would miss messages until it is recreated.
 		b.Queue("SELECT " + pgclient.FlushCommitSQL)
-		queueRow(b, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst)
+		queueRow(b, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst, &hasBacklog)
 	}); err != nil {
 		return 0, fmt.Errorf("join the group %q: %w", g.name, err)
 	}
@@ -100,6 +101,9 @@ func (s *session) join(ctx context.Context, g group, existed bool) (id int32, er
 	case !created, g.temporary:
 	case isFirst:
 		log.Info("created the topic's first group")
+	case hasBacklog:
+		log.Warn(s.db.inSchema("the new group does not get the messages that already wait in its topic; " +
+			"create a topic's groups with longshore_queue.create_group before you publish"))
 	default:
 		log.Info("created a group, which gets the messages that are published from now on")
 	}

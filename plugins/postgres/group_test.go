@@ -55,6 +55,21 @@ func TestFirstGroupGetsEarlierMessagesAndEachGroupGetsLaterOnes(t *testing.T) {
 	f.subscribe(conn, options{Group: "later"}).expect("3")
 }
 
+func TestLaterGroupWarnsOfTheBacklogThatItMisses(t *testing.T) {
+	f := newFixture(t)
+	conn := f.connect()
+	f.produce("1")
+	first := f.subscribe(conn, options{Group: "first"})
+	f.subscribe(conn, options{Temporary: true})
+	f.subscribe(conn, options{Group: "late"})
+	f.subscribe(f.connect(), options{Group: "late"})
+	first.ack(first.expect("1"))
+	f.subscribe(conn, options{Group: "after the backlog"})
+	if got := f.log.Lines("WARN"); len(got) != 1 || !strings.Contains(got[0], "create_group") || !strings.Contains(got[0], "group=late") {
+		t.Errorf("got the warnings %q, want one for the group late", got)
+	}
+}
+
 func TestReplicasShareAGroup(t *testing.T) {
 	f := newFixture(t)
 	a, b := f.subscribe(f.connect(), options{Group: "g"}), f.subscribe(f.connect(), options{Group: "g"})
