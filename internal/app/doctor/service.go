@@ -66,7 +66,9 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		r.checkPostgres(ctx, s.Journal, s.Timeout, names, checked.View)
 	} else if s.Journal.Path != "" {
 		r.checkJournal(ctx, s.Journal.Path, names)
-		r.checkFileSystem(s.Journal.Path)
+		if risk := storage.FileSystemRisk(s.Journal.Path); risk != "" {
+			r.addRisk("risk", riskName("journal", "", "file_system"), risk)
+		}
 	}
 	for _, e := range endpoints {
 		e.service = hostlink.Of(h)

@@ -92,6 +92,9 @@ func (c *Config) openJournal(ctx context.Context, parts *Parts) (closeJournal fu
 		if stored.IsAddress(c.Journal.Path) {
 			c.Log.Warn(stored.AddressWarning, "code", fate.LogCheck.String(), "fix", stored.AddressFix)
 		}
+		if risk := storage.FileSystemRisk(c.Journal.Path); risk != "" {
+			c.Log.Warn(risk, "code", fate.LogCheck.String())
+		}
 		j, err := journal.Open(c.Journal.Path)
 		c.Admin.JournalPath = c.Journal.Path
 		parts.Journal = host.WithJournal(j)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package doctor
+package storage
 
 import (
 	"cmp"
@@ -26,15 +26,16 @@ var fileSystemRisks = map[string]string{
 	"no-acl":    "a file system without access lists, such as FAT, so every user can read it; put it on an NTFS volume, or use PostgreSQL",
 }
 
-// checkFileSystem reports a risk if the SQLite journal at path, which need not exist, is on an
-// unsuitable file system.
-func (r *Report) checkFileSystem(path string) {
+// FileSystemRisk explains why the file system of the SQLite journal at path is unsuitable, and gives the fix.
+// It returns "" if no risk is known. The journal need not exist.
+func FileSystemRisk(path string) string {
 	path = followLinks(path)
 	// Check the directory too. It holds the write-ahead log, even if the file is a mount of its own.
 	dir, _ := filepath.Split(path)
 	if risk := cmp.Or(fileSystemRisks[fileSystemOf(path)], fileSystemRisks[fileSystemOf(dir+".")]); risk != "" {
-		r.addRisk("risk", riskName("journal", "", "file_system"), "the SQLite journal is on "+risk)
+		return "the SQLite journal is on " + risk
 	}
+	return ""
 }
 
 // followLinks returns the path that a symbolic link leads to, even if no file is there. It does not

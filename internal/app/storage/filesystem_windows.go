@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package doctor
+package storage
 
 import "golang.org/x/sys/windows"
 

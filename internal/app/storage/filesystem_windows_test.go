@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package doctor
+package storage
 
 import (
 	"path/filepath"
@@ -8,9 +8,7 @@ import (
 )
 
 func TestJournalOnALocalDriveIsNoRisk(t *testing.T) {
-	var r Report
-	r.checkFileSystem(filepath.Join(t.TempDir(), "orders.db"))
-	if len(r.Checks) > 0 {
-		t.Errorf("got %v", r.Checks)
+	if risk := FileSystemRisk(filepath.Join(t.TempDir(), "orders.db")); risk != "" {
+		t.Errorf("got %q", risk)
 	}
 }
