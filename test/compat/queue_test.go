@@ -60,7 +60,7 @@ func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {
 	})
 }
 
-func TestFindAndEraseReportAnOldQueueAsNotSearched(t *testing.T) {
+func TestToolsReportAnOldQueueAsNotSearched(t *testing.T) {
 	t.Parallel()
 	url := restore(t, postgres.New(t, "fsync=off"), "testdata/releases/2fb84b73/queue.sql")
 	service := filetest.Temp(t, "service.yaml", fmt.Appendf(nil, `
@@ -77,12 +77,15 @@ subscriptions:
 	const advice, incomplete = "longshore-transport-postgres --migrations", 11
 	wantExit(t, incomplete, advice, "find", service, "alice")
 	wantExit(t, incomplete, advice, "erase", service, "--key", "alice", "--queued", "--yes")
+	wantExit(t, incomplete, advice, "retries", "list", service)
+	wantExit(t, incomplete, advice, "scheduled", "list", service)
 	wantExit(t, 0, "bus", "doctor", service)
 	q.wantRows(state, before)
 
 	_, err := q.pool.Exec(q.ctx, pgqueue.MigrationSQL())
 	check(t, err)
 	wantExit(t, 0, "alice 2", "find", service, "alice")
+	wantExit(t, 0, "alice 1", "retries", "list", service)
 }
 
 // recordQueue saves a dump of a queue with a message in every state. [drainQueue] expects the same messages

@@ -30,7 +30,7 @@ const (
 	ExitNotPlugin       = 8   // the executable under test is not a plugin
 	ExitSettings        = 9   // the plugin rejected its settings, subscription or destination
 	ExitConnect         = 10  // the plugin could not connect
-	ExitIncomplete      = 11  // a search or an erasure could not reach everything
+	ExitIncomplete      = 11  // a search, a list or an erasure could not reach everything
 	maxCustomStatus     = 125 // shells reserve higher statuses
 	exitSignalBase      = 128
 )
@@ -44,7 +44,7 @@ const exitStatusHelp = `Exit status:
   5    shutdown lost messages, or timed out (longshore run --drain-limit)
   6    a line of standard input failed, or fail_fast stopped the service
   7    a conformance case failed; for 7 to 10 see longshore conform --help
-  11   find, queue list or erase could not reach everything
+  11   find, erase or a list could not reach everything
   130  aborted by a second SIGINT (143: SIGTERM)`
 
 type usageError struct {

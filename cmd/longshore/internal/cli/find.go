@@ -133,10 +133,18 @@ func (a *App) printSearch(ctx context.Context, pages pageFunc, f searchFlags, te
 	if err != nil && len(found.Places) == 0 {
 		return usageIfInvalid(err)
 	}
-	if err == nil && queue.Failure(found.Places) != nil {
-		err = &statusError{ExitIncomplete, errors.New("the answer is incomplete: see where it could not look")}
+	if err == nil {
+		err = checkComplete(&found)
 	}
 	return errors.Join(err, a.print(f.output, found, text(found, time.Now())))
+}
+
+// checkComplete returns an error with the status ExitIncomplete if a search could not reach a queue. found may be nil.
+func checkComplete(found *search.Page) error {
+	if found != nil && queue.Failure(found.Places) != nil {
+		return &statusError{ExitIncomplete, errors.New("the answer is incomplete: see where it could not look")}
+	}
+	return nil
 }
 
 // collect fetches pages until it has limit matches or reaches the last page, and prints its progress.

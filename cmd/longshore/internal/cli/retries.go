@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -101,7 +102,7 @@ has messages and next_after.`,
 			if err != nil {
 				return err
 			}
-			return a.print(output, page, page.Text(time.Now()))
+			return errors.Join(checkComplete(page.Queued), a.print(output, page, page.Text(time.Now())))
 		}),
 	}
 	sel.addFilterFlags(cmd)

@@ -67,7 +67,7 @@ a message, name is the destination, and schedule_name is the message's own name.
 			if err != nil {
 				return err
 			}
-			return a.print(output, page, page.Text(time.Now()))
+			return errors.Join(checkComplete(page.Queued), a.print(output, page, page.Text(time.Now())))
 		}),
 	}
 	addNameFlag(cmd, &filter.IDs)
