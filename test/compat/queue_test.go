@@ -85,7 +85,7 @@ subscriptions:
 	_, err := q.pool.Exec(q.ctx, pgqueue.MigrationSQL())
 	check(t, err)
 	wantExit(t, 0, "alice 2", "find", service, "alice")
-	wantExit(t, 0, "alice 1", "retries", "list", service)
+	wantExit(t, 0, "Looked in the journal", "retries", "list", service)
 }
 
 // recordQueue saves a dump of a queue with a message in every state. [drainQueue] expects the same messages
