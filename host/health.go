@@ -35,7 +35,7 @@ type Health struct {
 	CountsStale bool `json:"counts_stale,omitempty"`
 	// Stalls lists this replica's stalls, oldest first, up to 100. A stall does not change Ready.
 	Stalls []Stall `json:"stalls,omitempty"`
-	// Waiting is the number of delayed retries that the host holds.
+	// Waiting is the number of delayed retries that the host holds, and of stored messages that wait for a handler.
 	Waiting int `json:"waiting"`
 	// WaitingCopies is the part of Waiting that will be published again, instead of retried locally.
 	WaitingCopies int `json:"waiting_copies,omitempty"`
@@ -216,8 +216,13 @@ type SubscriptionHealth struct {
 	// Paused reports [Subscription.Paused], even if another State takes precedence.
 	Paused bool `json:"paused,omitempty"`
 	// DropsOverflow means that the source discards new messages once its queue is full, as an MQTT
-	// broker does. A pause or an open circuit breaker can then lose messages, without any report.
+	// broker does. Unless Spools is set, a pause or a slow handler can then lose messages, without any report.
 	DropsOverflow bool `json:"drops_overflow,omitempty"`
+	// Spools means that messages which cannot start soon are stored, so that the source need not drop them. That
+	// needs a working journal, an automatic window and a closed circuit breaker. Spooled counts the stored
+	// messages. Under [KeepOrder], those with a key count in LocalRetries and Held instead.
+	Spools  bool `json:"spools,omitempty"`
+	Spooled int  `json:"spooled,omitempty"`
 	// Moving means that "longshore move" keeps the handler from running. LocalRetries and Held then
 	// include the messages that the move has stored.
 	Moving bool `json:"moving,omitempty"`

@@ -176,7 +176,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	at, state := s.endpoint.config.To(s.config.name), s.consumer.State()
 	add := func(finding diagnosis.Finding) {
 		finding.Endpoint, finding.Subscription = at.Endpoint, at.Name
-		finding.DropsOverflow = h.DropsOverflow
+		finding.DropsOverflow = h.DropsOverflow && !h.Spools
 		f.add(finding)
 	}
 	if warning := s.stream.Stats().GetWarning(); warning != "" {
@@ -243,5 +243,8 @@ func (f *finder) findInMessages(s *servedSubscription, h *SubscriptionHealth, e 
 			backlog.Cause = diagnosis.RateLimited
 		}
 		add(backlog)
+	}
+	if growing, since := s.trends.spool.Update(&h.Spooled); growing {
+		add(diagnosis.Finding{Kind: diagnosis.Backlog, Since: since, Count: h.Spooled, Cause: diagnosis.Spooling, Messages: diagnosis.InRetries})
 	}
 }

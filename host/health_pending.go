@@ -14,9 +14,10 @@ import (
 type PendingCounts struct {
 	Endpoint     string `json:"endpoint"`
 	Subscription string `json:"subscription"`
-	// These counts are as in [SubscriptionHealth]. LocalRetries and Held are 0 during a move.
+	// These counts are as in [SubscriptionHealth]. LocalRetries, Held and Spooled are 0 during a move.
 	LocalRetries  int `json:"local_retries,omitempty"`
 	Held          int `json:"held,omitempty"`
+	Spooled       int `json:"spooled,omitempty"`
 	Snoozed       int `json:"snoozed,omitempty"`
 	QueuedRetries int `json:"queued_retries,omitempty"`
 	QueuedDelayed int `json:"queued_delayed,omitempty"`
@@ -40,7 +41,7 @@ func (r *run) addPending(h *Health, stored *durable.Status, others []diagnosis.R
 	}
 	for i, p := range stored.Pending(own, others) {
 		if i >= len(own) { // the journal leaves the subscriptions of other replicas out of this replica's counts
-			h.Waiting += p.LocalRetries + p.Held
+			h.Waiting += p.LocalRetries + p.Held + p.Spooled
 		}
 		if !p.IsEmpty() {
 			h.Pending = append(h.Pending, PendingCounts(p))
@@ -58,7 +59,7 @@ func (s *servedSubscription) pending(h *SubscriptionHealth) diagnosis.Pending {
 		UncountedDeadLetters: !s.deadLetterRoute.Store && (s.policy.DeadLetter || hasDeadLetterQueue(s.profiles)),
 	}
 	if !h.Moving { // the messages that a move has stored have not failed
-		p.LocalRetries, p.Held = h.LocalRetries, h.Held
+		p.LocalRetries, p.Held, p.Spooled = h.LocalRetries, h.Held, h.Spooled
 	}
 	route := fate.ChooseRoute(s.policy, s.profiles, s.declared).Kind
 	// A transport that lists its queues also counts their nacked messages. To any broker, a copy is a new message.

@@ -30,6 +30,7 @@ type subscriptionTrends struct {
 	failures      diagnosis.Failures
 	lost, dropped diagnosis.Burst
 	backlog       diagnosis.Growth
+	spool         diagnosis.Growth
 }
 
 // sampleProblems diagnoses the waiting work and the recent failures. Call it every stall.Interval.

@@ -164,6 +164,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
 		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
 		RateLimited: consumer.Throttled, Moving: consumer.Moving, DropsOverflow: s.declared.DropsOverflow,
+		Spools: consumer.Spools, Spooled: s.consumer.Spooled(),
 	}
 	out.RateLimit, out.SharedRateLimit = s.rules().rates()
 	if stats := s.stream.Stats(); stats != nil {

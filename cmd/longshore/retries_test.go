@@ -334,6 +334,22 @@ func TestRetriesMoveGivesARenamedSubscriptionItsRetries(t *testing.T) {
 	}
 }
 
+func TestCommandsShowMessagesThatWaitForTheHandler(t *testing.T) {
+	file := journaled(t, journaledService)
+	e := localretry.Entry{
+		Endpoint: "in", Subscription: "orders", Message: core.Message{Name: "orders", Payload: []byte("tea")},
+		Due: time.Now(), Awaits: stored.Spool(),
+	}
+	if err := holdJournal(t).WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{e}}); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 0, "\n  1 waiting for the handler\n", "retries", "list", file)
+	expect(t, 0, "local  awaits the handler", "retries", "list", file)
+	expect(t, 0, "once the handler has had the earlier messages", "retries", "show", file, "1")
+	expect(t, 0, "it waits for the handler", "find", file, "tea")
+	expect(t, 0, `"orders" that wait for the handler: 1`, "doctor", file)
+}
+
 func TestCommandsWorkOnRetriesThatAwaitADestination(t *testing.T) {
 	file := journaled(t, journaledService)
 	j := holdJournal(t)

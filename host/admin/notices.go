@@ -59,10 +59,13 @@ func crashNotice(crashed []host.Replica) []Notice {
 	return Notice{Level: levelWarning, Text: "A replica has ended without a shutdown, or has lost the database"}.listing(replicas)
 }
 
-// waitingNotice says where failed messages wait. Only recent and frequent failures are a problem.
+// waitingNotice says where messages wait. Only recent and frequent failures, or a growing queue, are a problem.
 func waitingNotice(h *host.Health) []Notice {
-	var places []string
+	var places, spools []string
 	for _, p := range h.Pending {
+		if p.Spooled > 0 {
+			spools = append(spools, fmt.Sprintf("%d in %s on %s", p.Spooled, p.Subscription, p.Endpoint))
+		}
 		if n := p.LocalRetries + p.QueuedRetries + p.Snoozed; n > 0 {
 			places = append(places, fmt.Sprintf("%d in %s on %s", n, p.Subscription, p.Endpoint))
 		}
@@ -70,7 +73,10 @@ func waitingNotice(h *host.Health) []Notice {
 	if h.WaitingCopies > 0 {
 		places = append(places, fmt.Sprintf("%d to be published again", h.WaitingCopies))
 	}
-	return Notice{levelWarning, "Failed or postponed messages wait for a retry", diagnosis.InRetries}.listing(places)
+	return slices.Concat(
+		Notice{levelWarning, "Failed or postponed messages wait for a retry", diagnosis.InRetries}.listing(places),
+		Notice{levelWarning, "Stored messages wait for the handler", diagnosis.InRetries}.listing(spools),
+	)
 }
 
 // unseenNotices names the places where failed messages could wait without being counted.

@@ -186,7 +186,7 @@ func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
 	result, err := changeRetry(r, a.journal.Cancel)
 	if err == nil && result.Changed == 0 {
 		err = errorf(http.StatusConflict, "message %q is in flight: cancel it if it fails again, "+
-			"or use longshore pause first, unless its source would then drop new messages", r.PathValue("id"))
+			"or use longshore pause first", r.PathValue("id"))
 	}
 	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
 }

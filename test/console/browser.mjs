@@ -186,7 +186,7 @@ test("shows what retries await in place of their due time", async () => {
   await open("retries");
   await see("awaits uplink");
   await see("A publish to uplink");
-  const counts = page.locator("section", { hasText: "Waiting to publish" }).locator("td");
+  const counts = page.locator("section", { hasText: "Waiting for a destination" }).locator("td");
   assert.deepEqual(await counts.allTextContents(), ["orders on in", "uplink", "7"]);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });

@@ -179,11 +179,11 @@ function waitsCard({ items, next_after }) {
   const rows = items.map((w) => ({ ...w, id: JSON.stringify([w.endpoint, w.subscription, w.awaits]) }));
   const list = table(rows, [
     ["Subscription", source],
-    ["Destination", (w) => w.awaits, "wide"],
+    ["Waiting for", (w) => w.awaits, "wide"],
     ["Messages", (w) => number(w.retries), "right"],
   ]);
   const more = next_after && h("span.muted", {}, `The first ${rows.length}`);
-  return rows.length > 0 && card("Waiting to publish", more, list);
+  return rows.length > 0 && card("Waiting for a destination or the handler", more, list);
 }
 
 /** @param {Page<HeldKey>} page */

@@ -82,6 +82,7 @@ function state({ state, problem }) {
 function traffic(status, only) {
   const duplicates = subscriptionsOf(status, only).reduce((sum, s) => sum + (s.duplicates ?? 0), 0);
   const waited = total(status, "waited", only);
+  const spooled = subscriptionsOf(status, only).reduce((sum, s) => sum + (s.spooled ?? 0), 0);
   const totals = {
     Received: number(total(status, "received", only)),
     Acked: number(total(status, "acked", only)),
@@ -93,19 +94,20 @@ function traffic(status, only) {
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
     Backlog: only && backlog(only),
+    "Waiting for the handler": spooled > 0 && number(spooled),
     "Oldest handler started": only?.oldest_handler && time(only.oldest_handler),
   };
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];
 }
 
 /** @param {Status} status @param {Source & Subscription} s */
-function pauseButton({ replicas }, { endpoint, subscription, paused, drops_overflow }) {
+function pauseButton({ replicas }, { endpoint, subscription, paused, drops_overflow, spools }) {
   const toggle = async () => {
     await post(`subscriptions/${paused ? "resume" : "pause"}`, { endpoint, subscription });
     if (replicas) return `${paused ? "Resumed" : "Paused"} ${subscription} on all replicas.`;
     return paused ? `Resumed ${subscription}.` : `Paused ${subscription}. A restart of the service ends the pause.`;
   };
-  if (paused || !drops_overflow) return button(paused ? "Resume" : "Pause", toggle);
+  if (paused || !drops_overflow || spools) return button(paused ? "Resume" : "Pause", toggle);
   return button("Pause", () =>
     ask(`Pause ${subscription}?`, h("p", {}, pauseWarning), h("button.danger", {}, "Pause anyway"), toggle),
   );

@@ -70,6 +70,8 @@ export interface Subscription {
   problem?: string;
   paused?: boolean;
   drops_overflow?: boolean;
+  spools?: boolean;
+  spooled?: number;
   local_retries?: number;
   held_keys?: number;
   held?: number;

@@ -346,20 +346,57 @@ func TestPauseHidesOnlyItsOwnOverdueRetries(t *testing.T) {
 	})
 }
 
-func TestPauseOfASourceThatDropsMessagesSaysSo(t *testing.T) {
-	for _, drops := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			o := rig.NewOutage(t, false)
-			o.In.Publishing.Drops = drops
-			o.Forward()
-			o.Serve(t)
-			o.Orders.Pause()
-			h := o.Health()
-			if h.Endpoints[0].Subscriptions[0].DropsOverflow != drops || strings.Contains(h.Problems[0].Impact, "drops new messages") != drops {
-				t.Errorf("got %+v for a source with Drops %v", h, drops)
-			}
+func TestPauseSaysWhetherItsSourceDropsMessages(t *testing.T) {
+	fixed := []host.SubscriptionOption{host.Window(10, 1<<20)}
+	for name, tt := range map[string]struct {
+		drops, loses bool
+		window       []host.SubscriptionOption
+	}{
+		"the broker keeps them":  {window: fixed},
+		"the journal keeps them": {drops: true},
+		"fixed window":           {drops: true, loses: true, window: fixed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, s := rig.NewQueues(), rig.NewService(t)
+				q.Publishing.Drops = tt.drops
+				orders := rig.Attach(s.Host, "in", q).Subscription("orders", tt.window...)
+				host.Handle(orders, rig.Acks)
+				s.Serve(t)
+				orders.Pause()
+				synctest.Wait()
+				if impact := s.Health().Problems[0].Impact; strings.Contains(impact, "drops new messages") != tt.loses {
+					t.Errorf("got the impact %q", impact)
+				}
+			})
 		})
 	}
+}
+
+func TestStoredQueueThatKeepsGrowingIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := rig.NewQueues(), rig.NewService(t)
+		q.Publishing.Drops = true
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *rig.RawMessage) error {
+			time.Sleep(10 * time.Second)
+			return nil
+		})
+		s.Serve(t)
+		var headlines []string
+		for range 4 {
+			q.Put("orders", slices.Repeat([]string{"x"}, 500)...)
+			time.Sleep(time.Minute + time.Second)
+			headlines = append(headlines, s.Headlines())
+		}
+		if headlines[0] != "[]" || headlines[3] != `[Subscription "orders" is falling behind]` {
+			t.Fatalf("got the problems %v after each minute, want one only after lasting growth", headlines)
+		}
+		h := s.Health()
+		if sub := h.Endpoints[0].Subscriptions[0]; sub.Spooled < 1900 || sub.LocalRetries > 0 || !strings.Contains(h.Problems[0].Impact, "for the handler") {
+			t.Errorf("got %+v and %+v, want the messages counted as waiting for the handler", sub, h.Problems[0])
+		}
+		s.ShutDown(t)
+	})
 }
 
 func TestOutageOfAServerThatIsJournalAndBrokerIsOneProblem(t *testing.T) {

@@ -78,6 +78,10 @@ func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names co
 // checkWaits counts a subscription's retries for each destination that they await.
 func (r *Report) checkWaits(s localretry.Stats, names configuredNames) {
 	for _, w := range stored.Waits(s) {
+		if w.Awaits == stored.Spool() {
+			r.Add("journal", fmt.Sprintf("messages of %q that wait for the handler: %d", s.Subscription, w.Entries), nil)
+			continue
+		}
 		detail := fmt.Sprintf("messages of %q that wait to publish to %q: %d", s.Subscription, stored.AwaitsName(w.Awaits), w.Entries)
 		if s.Held > 0 {
 			detail += fmt.Sprintf(", not counting %d behind blocked keys", s.Held)

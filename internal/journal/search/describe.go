@@ -158,7 +158,10 @@ func (d *Match) explainRetry(m *stored.Message) {
 	default:
 		d.explain(fmt.Sprintf("attempt %d has failed", d.Attempts), "it runs again")
 	}
-	if awaits := m.Entry.Awaits; !awaits.IsZero() && d.State != journaltype.StateHeld {
+	switch awaits := m.Entry.Awaits; {
+	case awaits == stored.Spool() && !m.InUse:
+		d.explainUntimed("it waits for the handler", "it runs after the messages that arrived before it")
+	case !awaits.IsZero() && awaits != stored.Spool() && d.State != journaltype.StateHeld:
 		d.explainUntimed(d.Why, "it continues once "+stored.AwaitsName(awaits)+" accepts publishes")
 	}
 }

@@ -77,9 +77,15 @@ func LocalBody(e *journaltype.Entry, hostData []byte) []byte {
 // not know this group finds no endpoint of that name failing, and so runs its entries too.
 func Spool() core.Destination { return core.Destination{Endpoint: "(handler)"} }
 
-// AwaitsName returns an entry's Awaits as the tools show it: "topic@endpoint", "endpoint" or "".
+// SpoolName is the AwaitsName of [Spool].
+const SpoolName = "the handler"
+
+// AwaitsName returns an entry's Awaits as the tools show it: "topic@endpoint", "endpoint", SpoolName or "".
 func AwaitsName(awaits core.Destination) string {
-	if awaits.Name == "" {
+	switch {
+	case awaits == Spool():
+		return SpoolName
+	case awaits.Name == "":
 		return awaits.Endpoint
 	}
 	return awaits.String()

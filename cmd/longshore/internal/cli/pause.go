@@ -47,8 +47,8 @@ func (a *App) pauseCommand() *cobra.Command {
 		Long: `Stop handling a subscription's messages and retries, as the console's Pause does.
 Running handlers finish, and the service stays ready.
 
-Some sources, such as MQTT and ZeroMQ, drop new messages once their queue is full,
-so a pause can lose messages. The command then prints a warning.
+Some sources, such as MQTT, drop new messages once their queue is full. Their
+messages wait in the journal instead. If they cannot, the command prints a warning.
 
 With a PostgreSQL journal, the pause applies to every replica and lasts through
 restarts, until longshore resume. If the database is down, the command fails, and
@@ -134,12 +134,12 @@ func (p pauseArgs) request(ctx context.Context, client adminClient, action strin
 	}, nil
 }
 
-// dropsOverflow reports whether a subscription's source drops new messages once its queue is full.
+// dropsOverflow reports whether a pause would make a subscription's source drop new messages.
 func dropsOverflow(status admin.Status, at core.Destination) bool {
 	for _, e := range status.Endpoints {
 		for _, s := range e.Subscriptions {
 			if e.Name == at.Endpoint && s.Name == at.Name {
-				return s.DropsOverflow
+				return s.DropsOverflow && !s.Spools
 			}
 		}
 	}

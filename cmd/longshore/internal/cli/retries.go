@@ -74,7 +74,8 @@ be republished matches --endpoint by its destination, and gets a new ID each tim
 it fails. A page has at most 10,000 retries.
 
 A retry that awaits an endpoint or topic continues once that accepts publishes,
-whatever its due time. The totals count such retries for each destination.
+whatever its due time. The totals count such retries for each destination. A message
+that awaits the handler has not failed, but arrived while the handler was busy.
 
 A retry is marked orphaned if the service file lacks its endpoint or subscription.
 While PostgreSQL replicas run, use longshore status to count orphans instead,

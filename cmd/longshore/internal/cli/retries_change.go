@@ -48,9 +48,8 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 filters, or with --all. Filters and --all need confirmation.
 
 Retries that the service is running or publishing are skipped, and the exit
-status is 1. If a retry keeps running, use longshore pause first, unless its
-source would then drop new messages, as MQTT does. With keep_order, cancelling a
-retry unblocks the next message with the same key.
+status is 1. If a retry keeps running, use longshore pause first. With keep_order,
+cancelling a retry unblocks the next message with the same key.
 
 To delete unpublished outbox messages, give IDs such as outbox-17, or add --outbox
 and select them with --endpoint, --destination and --from-service. One that the

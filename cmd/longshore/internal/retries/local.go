@@ -97,7 +97,11 @@ func (t LocalTotal) text() string {
 		text += " (" + orphanedNote("subscription", Retries) + ")"
 	}
 	for _, w := range t.Waits {
-		text += fmt.Sprintf("\n  %d waiting to publish to %s", w.Retries, term.Escape(w.Awaits, valueLimit))
+		if w.Awaits == stored.SpoolName {
+			text += fmt.Sprintf("\n  %d waiting for the handler", w.Retries)
+		} else {
+			text += fmt.Sprintf("\n  %d waiting to publish to %s", w.Retries, term.Escape(w.Awaits, valueLimit))
+		}
 	}
 	return text + "\n"
 }

@@ -94,6 +94,8 @@ func (d Detail) Text(now time.Time) string {
 	switch {
 	case d.State == journal.StateHeld:
 		b.add("Due", "after the earlier messages of its key")
+	case d.Awaits == stored.SpoolName:
+		b.add("Due", "once the handler has had the earlier messages")
 	case d.Awaits != "":
 		b.add("Due", "once "+d.Awaits+" accepts publishes")
 	default:

@@ -89,6 +89,7 @@ type State struct {
 	Paused     bool
 	Moving     bool
 	Throttled  bool
+	Spools     bool // see dispatch.Dispatcher.Spools
 	HeldBack   bool // the memory budget limits the window
 	Circuit    dispatch.CircuitState
 	Withheld   bool      // the plugin may be unable to deliver now, so CaughtUp may be out of date
@@ -130,7 +131,7 @@ func NewConsumer(o Options) *Consumer {
 		injector := c.source.NewInjector(stream.FromStoredRetry, c.dispatcher.NewSink())
 		o.Local.Target = local.Target{
 			Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.lookupAnswered,
-			ProbeDelay: c.executor.ProbeDelay, Spooled: c.spooled, RoundEnded: c.journalAnswered,
+			ProbeDelay: c.executor.ProbeDelay, Spooled: c.queuedFromSpool, RoundEnded: c.journalAnswered,
 		}
 	}
 	return c
@@ -247,6 +248,7 @@ func (c *Consumer) State() State {
 		Moving:    c.dispatcher.Moving(),
 		HeldBack:  c.memory.HeldBack() || c.o.Local.HeldBack(),
 		Throttled: c.dispatcher.Throttled(),
+		Spools:    c.dispatcher.Spools(),
 		Withheld:  c.dispatcher.Held().Has(dispatch.Idling),
 		Left:      source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
 		StaysAway: source.Fault == stream.ErrLeftGroup && c.left || c.retired && source.Fault != nil,

@@ -7,6 +7,8 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // NewReplayInjector returns an injector that passes stored dead letters to this consumer's workers.
@@ -18,12 +20,15 @@ func (c *Consumer) NewReplayInjector() *stream.Injector {
 func (c *Consumer) Waiting() dispatch.Waiting {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w, stored := c.dispatcher.Waiting(), c.o.Local.Retries()
-	w.Retries += stored.Waiting - stored.Held
-	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed journal entry is in both counts, so do not add them
-	w.Blocked += stored.Held
+	w, stats := c.dispatcher.Waiting(), c.o.Local.Retries()
+	w.Retries += stats.Waiting - stats.Held
+	w.BlockedKeys = max(w.BlockedKeys, stats.HeldKeys) // a snoozed journal entry is in both counts, so do not add them
+	w.Blocked += stats.Held
 	return w
 }
+
+// Spooled returns how many messages wait in the journal for a worker.
+func (c *Consumer) Spooled() int { return local.Awaiting(new(c.o.Local.Stats()), stored.Spool()) }
 
 // Retrying returns how many local retries wait in memory.
 func (c *Consumer) Retrying() int {
@@ -38,7 +43,7 @@ func (c *Consumer) queuedRetries() (n int, mayClaim bool) {
 	return c.dispatcher.Stored()
 }
 
-func (c *Consumer) spooled() int {
+func (c *Consumer) queuedFromSpool() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.dispatcher.Spooled()

@@ -78,7 +78,7 @@ func describePaused(f *Finding) text {
 	}
 	return text{
 		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
-		impact:   sentences("Its messages and retries wait.", f.unreadText("The broker keeps messages only until its retention ends.")),
+		impact:   sentences("Its messages and retries wait.", f.unreadText("They are safe until the broker's retention ends, or the journal's disk is full.")),
 		advice:   when + ", choose Resume in the console, or run longshore resume.",
 	}
 }
@@ -138,6 +138,7 @@ func describeMemoryShort(f *Finding) text {
 // The causes of a Backlog finding.
 const (
 	RateLimited = "rate_limit"
+	Spooling    = "spooling"   // the subscription's messages wait in the journal for its handler
 	Forwarding  = "forwarding" // the subscription's messages wait in the journal for the endpoint in Detail
 )
 
@@ -154,8 +155,11 @@ func describeBacklog(f *Finding) text {
 		impact:   fmt.Sprintf("%d messages wait in the broker, and the number is rising. They are safe until its retention ends.", f.Count),
 		advice:   "Look for a slow database, API or destination behind the handler. Otherwise add workers or replicas.",
 	}
-	if f.Cause == RateLimited {
+	switch f.Cause {
+	case RateLimited:
 		t.advice = "Its rate limit is lower than the rate of new messages. Raise the limit, unless this is a burst."
+	case Spooling:
+		t.impact = fmt.Sprintf("%d messages wait in the journal for the handler, and the number is rising. They are safe until its disk is full.", f.Count)
 	}
 	return t
 }

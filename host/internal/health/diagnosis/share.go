@@ -43,6 +43,7 @@ type Pending struct {
 	Subscription         string `json:"subscription"`
 	LocalRetries         int    `json:"local_retries,omitempty"`
 	Held                 int    `json:"held,omitempty"`
+	Spooled              int    `json:"spooled,omitempty"`
 	Snoozed              int    `json:"snoozed,omitempty"`
 	QueuedRetries        int    `json:"queued_retries,omitempty"`
 	QueuedDelayed        int    `json:"queued_delayed,omitempty"`

@@ -131,8 +131,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// Retries is like Stats, for reports. Its Waiting leaves out delayed messages. Its NextDue is zero during a
-// move between brokers, and afterwards no earlier than the end of that move.
+// Retries is like Stats, for reports. Its Waiting leaves out delayed messages and the spool. Its NextDue is zero
+// during a move between brokers, and afterwards no earlier than the end of that move.
 func (q *Queue) Retries() localretry.Stats {
 	if q == nil {
 		return localretry.Stats{}
@@ -140,7 +140,7 @@ func (q *Queue) Retries() localretry.Stats {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	s := q.stats
-	s.Waiting -= q.f.scheduled(&s)
+	s.Waiting = max(s.Waiting-q.f.scheduled(&s)-Awaiting(&s, stored.Spool()), s.Held)
 	s.NextDue = q.lateFrom()
 	return s
 }
