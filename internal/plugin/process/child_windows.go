@@ -17,6 +17,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
+// hostShutdownLevel is the host's place in a system shutdown. Windows ends higher levels first, and starts every
+// process at 0x280.
+const hostShutdownLevel = 0x300
+
 // child is a process that this package starts and waits for. It is in no job object of the host's, because it
 // must flush after the host has died. The SDK makes the child's own children end with it.
 type child struct {
@@ -31,6 +35,9 @@ type child struct {
 // spawn executes a program. If stdio is set, the child inherits handles of those files. The open p.file keeps
 // a verified program from being renamed or deleted meanwhile.
 func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err error) {
+	if err := shutDownBeforeChildren(); err != nil {
+		return nil, nil, fmt.Errorf("set the shutdown level: %w", err)
+	}
 	hostEnds, childEnds := &pipes{}, &pipes{}
 	defer childEnds.close()
 	defer func() {
@@ -72,6 +79,16 @@ func spawn(p *program, env []string, stdio *Stdio) (_ *child, _ *pipes, err erro
 	c := &child{pid: process.Pid, process: process, done: make(chan struct{})}
 	go c.wait()
 	return c, hostEnds, nil
+}
+
+// shutDownBeforeChildren makes a reboot stop this process while its plugins still run, because it needs them to
+// drain. It keeps a higher level that the program has chosen.
+func shutDownBeforeChildren() error {
+	var level, flags uint32
+	if err := windows.GetProcessShutdownParameters(&level, &flags); err != nil {
+		return err
+	}
+	return windows.SetProcessShutdownParameters(max(level, hostShutdownLevel), flags)
 }
 
 func (c *child) wait() {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/windows"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -65,7 +66,7 @@ func TestOnlyTheHostsCertificateCanCallAPlugin(t *testing.T) {
 func TestVariablesAreInheritedInAnyLetterCase(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "env")
 	t.Setenv(control.EnvArg, file)
-	want := []string{"systemroot=" + os.Getenv("SystemRoot"), "Temp=" + t.TempDir(), "tmp=" + t.TempDir(), "UserProfile=C:\\me", "PathExt=.EXE", "Cloud_Region=north", "listed=yes"}
+	want := []string{"systemroot=" + os.Getenv("SystemRoot"), "Temp=" + t.TempDir(), "tmp=" + t.TempDir(), "UserProfile=C:\\me", "AppData=C:\\me\\data", "PathExt=.EXE", "Cloud_Region=north", "listed=yes"}
 	for _, entry := range want {
 		name, value, _ := strings.Cut(entry, "=")
 		t.Setenv(name, value)
@@ -79,6 +80,20 @@ func TestVariablesAreInheritedInAnyLetterCase(t *testing.T) {
 	for _, entry := range want {
 		if !slices.ContainsFunc(got, func(e string) bool { return strings.EqualFold(e, entry) }) {
 			t.Errorf("%s is missing from %q", entry, got)
+		}
+	}
+}
+
+func TestHostShutsDownBeforeItsPlugins(t *testing.T) {
+	const initial, higher = 0x280, 0x3f0
+	var level, flags uint32
+	for chosen, want := range map[uint32]uint32{initial: hostShutdownLevel, higher: higher} {
+		if err := windows.SetProcessShutdownParameters(chosen, 0); err != nil {
+			t.Fatal(err)
+		}
+		start(t, optionsForMode(t, ""))
+		if err := windows.GetProcessShutdownParameters(&level, &flags); err != nil || level != want {
+			t.Errorf("from the level %#x: got %#x and %v, want %#x", chosen, level, err, want)
 		}
 	}
 }

@@ -24,7 +24,9 @@ func checkPermission(string, os.FileMode) *startProblem { return nil }
 func isNoexecMount(string) bool { return false }
 
 // systemEnv returns the variables that programs need only on this system.
-func systemEnv() []string { return []string{"SystemRoot", "TEMP", "TMP", "USERPROFILE", "PATHEXT"} }
+func systemEnv() []string {
+	return []string{"SystemRoot", "TEMP", "TMP", "USERPROFILE", "APPDATA", "PATHEXT"}
+}
 
 // ownExecutable returns the path from which the running program was started.
 func ownExecutable() (string, error) { return os.Executable() }
