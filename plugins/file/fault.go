@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
@@ -79,11 +80,11 @@ func classify(f *core.Fault, err error) core.Diagnostic {
 	case errors.Is(err, fs.ErrNotExist):
 		f.Code = core.FaultNotFound
 		return core.Diagnostic{Path: "path", Fix: "create the missing file or directory"}
+	case errors.Is(err, osfile.ErrBusy):
+		return core.Diagnostic{Path: "path", Fix: "close the other program that has the file open"}
 	case errors.Is(err, fs.ErrPermission), syserr.Is(err, syscall.EROFS):
 		f.Code = core.FaultDenied
 		return core.Diagnostic{Path: "path", Fix: "give this user read and write access to the file and its directory"}
-	case syserr.Is(err, syscall.ETXTBSY):
-		return core.Diagnostic{Path: "path", Fix: "close the other program that has the file open"}
 	case syserr.Is(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG):
 		f.Code = core.FaultExhausted
 		if is[*writer.WriteError](err) {

@@ -19,6 +19,10 @@ import (
 	"github.com/longshore-go/longshore/internal/base/syserr"
 )
 
+// ErrBusy matches an error that lasts only while another program, such as a backup, has the file open. It occurs
+// only on Windows, which does not tell it apart from a denied rename or removal. Check for it before [fs.ErrPermission].
+var ErrBusy = errors.New("another program may have the file open")
+
 // Open is like [os.Open].
 func Open(path string) (*os.File, error) { return OpenFile(path, os.O_RDONLY, 0) }
 
@@ -55,10 +59,11 @@ func MakePrivate(path string) error { return makePrivate(path) }
 func Stat(path string) (fs.FileInfo, error) { return stat(path) }
 
 // Rename is like [os.Rename]. Windows cannot replace an open file, or rename one that another program has opened in
-// the usual way. Rename waits half a second for that program, and then fails.
+// the usual way. Rename waits half a second for that program, and then fails with [ErrBusy].
 func Rename(from, to string) error { return rename(from, to) }
 
 // Remove is like [os.Remove]. It frees the name at once, even if the file is open, where the file system can.
+// It waits for another program as [Rename] does.
 func Remove(path string) error { return remove(path) }
 
 // SyncDir writes a directory's entries to disk, if its file system can.

@@ -113,12 +113,14 @@ func createFile(path string, access, disposition, options uint32, list *windows.
 		}
 		status, _, _ := lastStatus.Call()
 		switch {
+		case errors.Is(err, windows.ERROR_SHARING_VIOLATION):
+			return nil, busy(err)
 		case !errors.Is(err, windows.ERROR_ACCESS_DENIED) || windows.NTStatus(status) != windows.STATUS_DELETE_PENDING:
 			return nil, err
 		case disposition == windows.OPEN_EXISTING:
 			return nil, windows.ERROR_FILE_NOT_FOUND
 		case time.Since(start) > busyTimeout:
-			return nil, windows.ERROR_DELETE_PENDING
+			return nil, busy(windows.ERROR_DELETE_PENDING)
 		}
 	}
 }
@@ -208,17 +210,30 @@ func stat(path string) (fs.FileInfo, error) {
 	return info, errors.Join(err, f.Close())
 }
 
-func rename(from, to string) error {
+func busy(err error) error { return fmt.Errorf("%w (%w)", err, ErrBusy) }
+
+// retryWhileBusy repeats a rename or removal until busyTimeout, while another program may be preventing it.
+func retryWhileBusy(change func() error) error {
 	for start := time.Now(); ; time.Sleep(busyPoll) {
-		err := os.Rename(from, to)
-		if !syserr.Is(err, windows.ERROR_SHARING_VIOLATION, windows.ERROR_ACCESS_DENIED) || time.Since(start) > busyTimeout {
+		switch err := change(); {
+		case !syserr.Is(err, windows.ERROR_SHARING_VIOLATION, windows.ERROR_ACCESS_DENIED):
 			return err
+		case time.Since(start) > busyTimeout:
+			return busy(err)
 		}
 	}
 }
 
-// remove uses os.Root, which asks for POSIX semantics. With os.Remove, they depend on the version of Windows.
+func rename(from, to string) error {
+	return retryWhileBusy(func() error { return os.Rename(from, to) })
+}
+
 func remove(path string) error {
+	return retryWhileBusy(func() error { return unlink(path) })
+}
+
+// unlink uses os.Root, which asks for POSIX semantics. With os.Remove, they depend on the version of Windows.
+func unlink(path string) error {
 	dir, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {
 		return os.Remove(path) // this user may not be allowed to list the directory

@@ -8,11 +8,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/osfile"
-	"github.com/longshore-go/longshore/internal/base/syserr"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -33,12 +31,12 @@ func (w *Writer) rotationDue(end int64, now time.Time) bool {
 }
 
 // rotateUnlessBusy rotates the file. On Windows, a program such as a backup can prevent that while it has the
-// file open. Messages then go to the current file, and fail only if isFull is set.
+// file or its key index open. Messages then go to the current file, and fail only if isFull is set.
 func (w *Writer) rotateUnlessBusy(now time.Time, isFull bool) error {
 	if w.busyErr == nil || now.Sub(w.busyAt).Abs() >= busyRotationDelay {
 		w.busyErr = nil
 		err := w.rotate(now)
-		if !isBusy(err) {
+		if !errors.Is(err, osfile.ErrBusy) {
 			return err
 		}
 		w.busyErr, w.busyAt = err, now
@@ -49,9 +47,6 @@ func (w *Writer) rotateUnlessBusy(now time.Time, isFull bool) error {
 	}
 	return nil
 }
-
-// isBusy reports whether err is a sharing violation on Windows.
-func isBusy(err error) bool { return syserr.Is(err, syscall.ETXTBSY) }
 
 // rotate renames the current file and starts a new one at w.path. The caller must first
 // write any records buffered in w.block.

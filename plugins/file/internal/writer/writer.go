@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
@@ -271,7 +272,7 @@ func (w *Writer) write(now time.Time) (n int, err error) {
 }
 
 func (w *Writer) newWriteError(err error) error {
-	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err) || isBusy(err), Err: err}
+	return &WriteError{Path: w.path, Offset: w.block.off, Transient: isOutOfSpace(err) || errors.Is(err, osfile.ErrBusy), Err: err}
 }
 
 // Close writes the end-of-stream record if Options.EndMark is set, releases the lock

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/longshore-go/longshore/internal/base/osfile"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
@@ -21,10 +22,17 @@ const errReadOnlyHandle = windows.ERROR_ACCESS_DENIED
 func specialFiles() map[string]func(path string) error { return map[string]func(string) error{} }
 
 func TestRotationWaitsForAProgramThatHasTheFileOpen(t *testing.T) {
+	t.Run("stream file", func(t *testing.T) { testBusyRotation(t, "") })
+	t.Run("key index", func(t *testing.T) { testBusyRotation(t, keyIndexSuffix) })
+}
+
+// testBusyRotation keeps the file open whose name is the stream's, followed by suffix.
+func testBusyRotation(t *testing.T, suffix string) {
 	path := filepath.Join(folder(t), "orders.ss")
 	now := time.UnixMilli(startTime)
 	w := open(t, path, Options{RotateBytes: 2000, MaxBytes: 4000, Now: func() time.Time { return now }})
-	backup, err := os.Open(path) // package os does not allow a rename
+	w.saveKeyIndex()
+	backup, err := os.Open(path + suffix) // package os does not allow a rename
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +40,7 @@ func TestRotationWaitsForAProgramThatHasTheFileOpen(t *testing.T) {
 	body := strings.Repeat("x", 1000)
 	put(t, w, plain("a", body, body, body)...)
 	var failed *WriteError
-	if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &failed) || !failed.Transient {
+	if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &failed) || !failed.Transient || !errors.Is(err, osfile.ErrBusy) {
 		t.Fatalf("beyond the size limit: got %v", err)
 	}
 	backup.Close()
