@@ -12,7 +12,9 @@ import (
 )
 
 // A rescue stores a queued delivery in the journal, because its source might lose messages otherwise. The delivery
-// is near the source's delivery limit, or part of a pile for the spool, or shutdown has no more time to run it.
+// is near the source's delivery limit or follows an overrun of its ack timeout, is part of a pile for the spool, or
+// shutdown has no more time to run it.
+//
 // Rescues have a goroutine of their own, because every worker may be in a handler that hangs.
 
 // rescuer is the state of that goroutine.

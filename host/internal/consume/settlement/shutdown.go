@@ -164,7 +164,8 @@ type handBacks struct {
 func (e *Executor) CanStore() bool { return e.rules.Journal }
 
 // NeedsRescue reports whether a queued item must be stored, because a few more restarts would make the source
-// discard it. A crash gives no warning, so a redelivered item does not wait for a shutdown.
+// discard it. A crash gives no warning, so a redelivered item does not wait for a shutdown. So must a redelivery
+// after an overrun; see overrun.go.
 func (e *Executor) NeedsRescue(item *stream.Item) bool {
 	if e.followsOverrun(item) {
 		return true
