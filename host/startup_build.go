@@ -140,7 +140,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 			Capacity:    o.Concurrency(),
 		},
 	})
-	o.Drains = s.drains(o.Local != nil)
+	o.Drains, o.InGroup = s.drains(o.Local != nil), s.group != nil && *s.group != ""
 	if o.Local != nil && s.declared.DropsOverflow {
 		o.Values = context.WithValue(context.Background(), cannotWaitKey{}, true)
 	}

@@ -9,5 +9,6 @@ import (
 )
 
 func TestTheManualQuotesRealErrors(t *testing.T) {
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/rabbitmq.md", nil, ".")
+	fromLibrary := []string{"exceeds negotiated frame_max"}
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/rabbitmq.md", fromLibrary, ".")
 }

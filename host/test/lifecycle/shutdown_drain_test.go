@@ -216,6 +216,28 @@ func TestShutdownKeepsReadingASourceThatDropsWhileOtherHandlersFinish(t *testing
 	})
 }
 
+func TestShutdownLeavesAGroupsMessagesToTheOtherReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := rig.NewQueues(), rig.NewService(t)
+		q.Source, q.Drains, q.Group = hosttest.Stream(), true, "workers"
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
+			return taking(5*time.Second)(ctx, string(m.Value))
+		})
+		s.Serve(t)
+		q.Put("orders", "first")
+		synctest.Wait()
+		s.Stop()
+		time.Sleep(time.Second)
+		q.Put("orders", "late")
+		if err := <-s.Done; err != nil {
+			t.Error(err)
+		}
+		if n := s.Health().Endpoints[0].Subscriptions[0].Counters.Received; n != 1 {
+			t.Errorf("received %d messages, want the late one unread", n)
+		}
+	})
+}
+
 // storeBacklog leaves n messages in the journal, as a shutdown does.
 func (s *socket) storeBacklog(n int) {
 	s.start(taking(0))

@@ -80,6 +80,13 @@ func (s *sensors) record(m *rig.RawMessage) {
 	s.handled = append(s.handled, numberIn(m.Value))
 }
 
+func (s *sensors) recordBatch(_ context.Context, batch []*rig.RawMessage) []error {
+	for _, m := range batch {
+		s.record(m)
+	}
+	return make([]error, len(batch))
+}
+
 func (s *sensors) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +110,7 @@ func (s *sensors) send(n, perSecond int) {
 		if i%10 == 9 {
 			time.Sleep(10 * time.Second / time.Duration(perSecond))
 		}
-		if i%100 == 99 && s.atSource() > sourceLimit {
+		if i%100 == 99 && s.queues.Publishing.Drops && s.atSource() > sourceLimit {
 			s.t.Fatalf("the source overflows at message %d", s.sent)
 		}
 	}
@@ -176,17 +183,24 @@ func TestBurstWaitsInTheJournalAndRunsInOrder(t *testing.T) {
 	}
 }
 
+func TestRestOfABurstFollowsThePileOfItsKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSensors(t)
+		s.start(lasts(20*time.Millisecond), host.Workers(16), host.ByKey(), host.AllowReordering())
+		s.send(700, 10_000)
+		time.Sleep(10 * time.Second)
+		s.expectAll(10)
+	})
+}
+
 func TestBurstWaitsInTheJournalForABatchHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSensors(t)
 		h, calls := s.declare(), 0
-		host.HandleBatch(h.readings, 100, time.Second, func(_ context.Context, batch []*rig.RawMessage) []error {
+		host.HandleBatch(h.readings, 100, time.Second, func(ctx context.Context, batch []*rig.RawMessage) []error {
 			calls++
 			time.Sleep(time.Second)
-			for _, m := range batch {
-				s.record(m)
-			}
-			return make([]error, len(batch))
+			return s.recordBatch(ctx, batch)
 		})
 		h.Serve(t)
 		s.send(3000, 4000)
@@ -274,6 +288,109 @@ func TestPauseStoresWhatTheSourceWouldDrop(t *testing.T) {
 				h.readings.Resume()
 				time.Sleep(20 * time.Second)
 				s.expectAll(tt.divisor)
+			})
+		})
+	}
+}
+
+func TestShortPauseKeepsTheOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, release := newSensors(t), make(chan struct{})
+		h := s.start(func(n int) error {
+			if n == 297 { // the last two of the pile are claimed by now
+				<-release
+			}
+			return lasts(10 * time.Millisecond)(n)
+		})
+		s.send(300, 1e6)
+		time.Sleep(10 * time.Second)
+		s.send(5, 1e6)
+		h.readings.Pause()
+		time.Sleep(time.Millisecond)
+		h.readings.Resume()
+		close(release)
+		time.Sleep(10 * time.Second)
+		s.expectAll(1)
+	})
+}
+
+func TestPausedSubscriptionStoresOnceItsEndpointConnects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, upAt := newSensors(t), time.Now().Add(3*time.Second)
+		s.queues.Connected = func(context.Context, []byte) error {
+			if time.Now().Before(upAt) {
+				return rig.Unavailable("down")
+			}
+			return nil
+		}
+		service := rig.NewService(t, host.WithJournal(s.journal))
+		readings := service.Endpoint("in", host.Plugin{InProcess: s.queues, Optional: true}, nil).Subscription("readings")
+		host.Handle(readings, rig.Acks)
+		readings.Pause()
+		service.Launch(t)
+		time.Sleep(time.Minute)
+		s.send(300, 1e6)
+		time.Sleep(time.Second)
+		if n := s.stored(); n != 300 {
+			t.Errorf("the journal has %d of 300 messages", n)
+		}
+	})
+}
+
+func TestPauseOfLargeBatchesStoresBeforeTheSourceIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSensors(t)
+		h := s.declare()
+		host.HandleBatch(h.readings, 1000, time.Minute, s.recordBatch, host.Workers(4))
+		h.Serve(t)
+		s.send(10, 1000) // these wait in an unfinished batch
+		h.readings.Pause()
+		s.send(300, 1e6)
+		time.Sleep(time.Second)
+		if n := s.stored(); n != 310 {
+			t.Errorf("the journal has %d of 310 messages", n)
+		}
+	})
+}
+
+func TestMessageThatStopsWithTheHostRunsBeforeTheStoredOnes(t *testing.T) {
+	errFatal := errors.New("fatal")
+	for name, tt := range map[string]struct {
+		unfinished int
+		failsFast  bool
+	}{
+		"cancelled":                     {0, false},
+		"cancelled after being stored":  {100, false},
+		"fails fast":                    {0, true},
+		"fails fast after being stored": {100, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSensors(t)
+				h := s.declare()
+				host.Handle(h.readings, func(ctx context.Context, m *rig.RawMessage) error {
+					switch {
+					case numberIn(m.Value) != tt.unfinished:
+						time.Sleep(20 * time.Millisecond)
+						s.record(m)
+						return nil
+					case tt.failsFast:
+						time.Sleep(time.Second)
+						return errFatal
+					}
+					<-ctx.Done()
+					return ctx.Err()
+				}, host.OnError(host.Is(errFatal), host.FailFast))
+				h.Serve(t)
+				s.send(400, 1e6)
+				time.Sleep(10 * time.Second)
+				h.Stop()
+				if err := <-h.Done; err == nil {
+					t.Error("the host has stopped without an error")
+				}
+				s.start(lasts(0))
+				time.Sleep(10 * time.Second)
+				s.expectAll(1)
 			})
 		})
 	}

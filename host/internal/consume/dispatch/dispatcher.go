@@ -251,6 +251,7 @@ func (d *Dispatcher) UpdateCredit() {
 	d.resize()
 	d.executor.Source.Withhold(d.Held().Has(Credit))
 	d.Sweep(nil)
+	d.updateSpoolWait() // the sweep may have returned claimed messages to the spool
 	d.Wake()
 }
 

@@ -36,7 +36,6 @@ func (d *Dispatcher) SetMoving(on bool, quota Quota) {
 	for !on && d.queue.setAside.len() > 0 {
 		d.queue.arrived.push(d.queue.setAside.pop())
 	}
-	d.updateSpoolWait()
 	d.UpdateCredit()
 }
 

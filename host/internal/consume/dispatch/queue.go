@@ -475,7 +475,7 @@ func (q *fifo[T]) push(v T) {
 	q.items = append(q.items, v)
 }
 
-func (q *fifo[T]) pushFirst(v T) { q.items = slices.Insert(q.items, q.head, v) }
+func (q *fifo[T]) pushFirst(v ...T) { q.items = slices.Insert(q.items, q.head, v...) }
 
 func (q *fifo[T]) first() *T { return &q.items[q.head] }
 

@@ -19,6 +19,9 @@ import (
 // service is slower with the journal than without, so it could never empty the spool again.
 const spoolAge = 100 * time.Millisecond
 
+// maxSpoolWindow replaces the larger window of many workers or large batches, which a broker would not fill.
+const maxSpoolWindow = 1024
+
 // spool is the dispatcher's state for the spool.
 type spool struct {
 	journalWorks bool
@@ -108,7 +111,7 @@ func (d *Dispatcher) checkPile() {
 	var waiting []*stream.Item
 	var size frame.Credit
 	d.queue.each(func(j job) {
-		if j.item.Origin == stream.FromPlugin && !j.item.Rescued && !j.ownsKey && !j.wasSeen() {
+		if j.isNew() {
 			waiting = append(waiting, j.item)
 			j.item.AddTo(&size)
 		}
@@ -130,22 +133,50 @@ func (d *Dispatcher) checkPile() {
 
 // storePile rescues the first items, up to half of the window.
 func (d *Dispatcher) storePile(waiting []*stream.Item) {
+	if d.gathering != nil { // its members are older, so a shutdown must not leave them to the source
+		for _, m := range d.gathering.members {
+			m.job.item.Rescued = m.job.item.Rescued || m.job.isNew()
+		}
+	}
 	var size frame.Credit
 	for _, item := range waiting {
-		if 2*size.Messages >= uint64(d.auto.Max) || 2*size.Bytes >= d.auto.Bytes {
+		if 2*size.Messages >= d.spoolWindow() || 2*size.Bytes >= d.auto.Bytes {
 			break
 		}
 		item.Rescued = true
 		item.AddTo(&size)
 	}
+	if !d.c.KeepOrder {
+		d.queue.recallNew()
+	}
 	d.startRescues()
 }
+
+// recallNew moves the new jobs that wait for their keys back to the head of q.arrived, where they follow the spool.
+func (q *queue) recallNew() {
+	var recalled []job
+	q.removeFromBacklogs(func(j job) bool {
+		if j.isNew() {
+			recalled = append(recalled, j)
+		}
+		return j.isNew()
+	})
+	slices.SortFunc(recalled, func(a, b job) int { return stream.ByArrival(a.item, b.item) })
+	q.arrived.pushFirst(recalled...)
+}
+
+func (d *Dispatcher) spoolWindow() uint64 { return uint64(min(d.auto.Max, maxSpoolWindow)) }
 
 // isPile reports whether size is a quarter of the window. A broker's limit may apply to all of an endpoint's
 // subscriptions together, so what they keep waiting must not add up to more than half of a window.
 func (d *Dispatcher) isPile(size frame.Credit) bool {
 	part := max(4, 2*uint64(d.c.EndpointSubscriptions))
-	return part*size.Messages >= uint64(d.auto.Max) || 4*size.Bytes >= d.auto.Bytes
+	return part*size.Messages >= d.spoolWindow() || 4*size.Bytes >= d.auto.Bytes
+}
+
+// isNew reports whether the job comes from the plugin, and has neither started nor been rescued.
+func (j job) isNew() bool {
+	return j.item.Origin == stream.FromPlugin && !j.item.Rescued && !j.ownsKey && !j.wasSeen()
 }
 
 // isSpooled reports whether the job comes from the spool, and has not run since.

@@ -81,6 +81,9 @@ func (d *Dispatcher) SizeWindow(a AutoWindow) {
 	d.auto, d.pace.ahead, d.pace.reserve = a, 0, reserve{}
 	d.executor.Source.OnRecycle(d.narrow)
 	d.resize()
+	if d.paused { // only now can the subscription spool
+		d.UpdateCredit()
+	}
 }
 
 // LookupAnswered starts the deliveries that have waited for a lookup of blocked keys.

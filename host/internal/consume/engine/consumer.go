@@ -49,6 +49,8 @@ type Options struct {
 	Memory *budget.Budget
 	// Drains means that shutdown also takes the messages that wait in the plugin, if the source would lose them.
 	Drains bool
+	// InGroup means that other replicas can take the messages that this one does not read.
+	InGroup bool
 	// NeedsJournal means that no message can be handled while the journal fails.
 	NeedsJournal bool
 	// Broken is called when a stream fails; see stream.Options.Broken.

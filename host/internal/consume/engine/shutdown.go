@@ -66,7 +66,7 @@ func (c *Consumer) StopIntake() {
 	}
 	// A paused subscription must not run its backlog, so it can only store it.
 	paused := c.dispatcher.Held().Has(dispatch.Credit) || c.dispatcher.Paused() && !c.dispatcher.Moving()
-	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain(c.dispatcher.Spools())
+	drains := c.o.Drains && (!paused || c.executor.CanStore()) && c.source.Drain(c.dispatcher.Spools() && !c.o.InGroup)
 	if !drains {
 		c.source.Stop()
 	}

@@ -153,6 +153,7 @@ type Executor struct {
 	active     []*Settlement // the settlements that have begun and not finished
 	storing    int           // active settlements that wait for the write of a local retry
 	rescuing   int           // those of them that are rescues
+	lastPiled  time.Time     // when the newest message that was rescued for the spool had arrived
 	begun      uint64        // counts the calls of Settlement.Begin
 	lastWanted uint64        // the ID of the delivery at which the subscription has stopped; otherwise the highest ID
 	tally      tally

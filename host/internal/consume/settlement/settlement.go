@@ -104,7 +104,7 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	if s.e.Phase() >= Cancelled && s.admission != overLimit && !r.succeeded() && !kept {
 		// The handler probably failed because shutdown cancelled it, so discard its result.
 		*r, d.fate = HandlerResult{}, fate.Fate{}
-		if !s.item.Returns() && s.e.CanStore() { // it returned too early for RequeueRunning
+		if s.needsStoring() { // a message that does not return has come too early for RequeueRunning
 			d.fate, d.outage = fate.Fate{Action: fate.WaitInJournal}, noPublishOutage
 		}
 		s.e.noteCancelled(s.item)
@@ -142,7 +142,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 			s.Report(&s.run.result)
 		}
 		return transfer{s}.start(nil)
-	case r.Outcome.Kind == core.OutcomeFailFast && s.e.o.DropsOverflow && !s.item.Returns() && s.e.CanStore():
+	case r.Outcome.Kind == core.OutcomeFailFast && s.e.o.DropsOverflow && (s.needsStoring() || s.item.Spooled()):
 		s.Report(&s.run.result)
 		s.e.halt()
 		s.e.fail(cmp.Or(r.Err, errNoCause))
@@ -172,10 +172,19 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	return transfer{s}.store(past)
 }
 
+// needsStoring reports whether a started message must go to the journal when the host stops without finishing it.
+// Its source would either lose it, or redeliver it after the later messages that are in the spool.
+func (s *Settlement) needsStoring() bool {
+	s.e.Lock.Lock()
+	defer s.e.Lock.Unlock()
+	overtaken := s.fromPlugin() && s.item.Void() == fate.VoidLive && s.item.OrderKey == "" && !s.item.Received.After(s.e.lastPiled)
+	return s.e.CanStore() && (overtaken || !s.item.Returns())
+}
+
 // unfinishedPast returns what the journal must keep with a message that has not failed here, and should run
 // before newer ones. If it has started, it also goes before those that were stored while it ran.
 func (s *Settlement) unfinishedPast(started bool) *stream.Past {
-	past := &stream.Past{Backlog: !s.item.Returns() && (started || s.e.Phase() != Running)}
+	past := &stream.Past{Backlog: started && s.e.o.DropsOverflow || !s.item.Returns() && s.e.Phase() != Running}
 	switch {
 	case started:
 		past.Due = s.item.Received

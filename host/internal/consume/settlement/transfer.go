@@ -71,7 +71,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
 	if cause.to.Endpoint == "" {
-		if s.e.Phase() != Running && !s.item.Returns() && len(unsent) == 0 { // see unfinishedPast
+		if s.e.Phase() != Running && len(unsent) == 0 && s.needsStoring() { // see unfinishedPast
 			past.Backlog, past.Due = true, s.item.Received
 		}
 		return past

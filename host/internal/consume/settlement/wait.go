@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -574,6 +575,9 @@ func startLocalWait(s *Settlement) (w *localWait, canWait bool) {
 	s.e.Lock.Lock()
 	if w.rescue {
 		s.e.rescuing++
+	}
+	if past := s.item.Past; past != nil && past.Awaits == stored.Spool() {
+		s.e.lastPiled = s.item.Received
 	}
 	if _, limited := s.item.OwnedUntil(); limited {
 		w.check = s.e.o.Local.NewOwnerCheck()

@@ -31,7 +31,7 @@ type conn struct {
 	refunding int   // unanswered requests to confirm that refunds were applied
 	seek      *seek // the seek that the plugin has not answered yet, or nil
 
-	sawLosing       bool // an exclusive source has delivered a message that it would not redeliver
+	sawLosing       bool // the source has delivered a message that it would not redeliver
 	lastBeforeDrain uint64
 
 	roundTrip roundTrip

@@ -141,7 +141,7 @@ func (c *conn) admit(f *frame.Deliveries, index int, now time.Time) *Item {
 	i.conn, i.frame, i.index, i.scope = c, f, index, d.Scope
 	i.weight, i.redelivered = uint64(frame.Weight(&d.Message)), d.Attempt > 1
 	c.lastID = d.ID
-	c.sawLosing = c.sawLosing || i.Caps.Exclusive && i.Caps.Unsettled == core.UnsettledLost
+	c.sawLosing = c.sawLosing || i.Caps.Unsettled == core.UnsettledLost
 	c.window.add(i)
 	if extends(i.Caps) {
 		i.extendAt = extension(i.Caps) / 2

@@ -220,7 +220,7 @@ func (s *Source) Stop() {
 // Drain is like Stop, but first lets the plugin deliver the messages that its source would lose. It does
 // nothing and returns false if there can be none.
 //
-// If mayLinger is set and nobody else would get the source's next messages, the plugin also goes on
+// If mayLinger is set and the source's next messages are likely to be lost too, the plugin also goes on
 // reading until EndLinger.
 func (s *Source) Drain(mayLinger bool) bool {
 	if s.intake != intakeOpen || !s.Delivering() || !slices.ContainsFunc(s.conn.Profiles, loses) {

@@ -42,6 +42,7 @@ type Queues struct {
 	Settled      func(m core.Message, v pluginapi.Verdict)     // called for each verdict
 	SilentUntil  map[string]time.Time                          // withholds a destination's receipts until this time
 	NeverRestart bool
+	Group        string                              // see pluginapi.RegistrationReport
 	SharedQueue  bool                                // see pluginapi.RegistrationReport
 	Drains       bool                                // a shutdown delivers the queued messages; see pluginapi.Drainer
 	Latency      time.Duration                       // delays each receipt
@@ -228,7 +229,7 @@ func (q *Queues) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 			})
 			continue
 		}
-		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name), SharedQueue: q.SharedQueue})
+		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name), Group: q.Group, SharedQueue: q.SharedQueue})
 	}
 	for _, t := range u.Destinations {
 		if q.Targets != nil {
