@@ -7,8 +7,6 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
-	"github.com/longshore-go/longshore/host/internal/store/local"
-	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // NewReplayInjector returns an injector that passes stored dead letters to this consumer's workers.
@@ -28,7 +26,7 @@ func (c *Consumer) Waiting() dispatch.Waiting {
 }
 
 // Spooled returns how many messages wait in the journal for a worker.
-func (c *Consumer) Spooled() int { return local.Awaiting(new(c.o.Local.Stats()), stored.Spool()) }
+func (c *Consumer) Spooled() int { return c.o.Local.Spooled() }
 
 // Retrying returns how many local retries wait in memory.
 func (c *Consumer) Retrying() int {

@@ -117,6 +117,9 @@ func (q *Queue) HasSpool() bool {
 	return waitFor(&q.stats, stored.Spool()).Ready
 }
 
+// Spooled returns how many entries the spool has, including the claimed ones. q may be nil.
+func (q *Queue) Spooled() int { return Awaiting(new(q.Stats()), stored.Spool()) }
+
 // isSpool reports whether the group's entries wait only for a worker, and so need no probes. g may be nil.
 func (g *waitGroup) isSpool() bool { return g != nil && g.awaits == stored.Spool() }
 
