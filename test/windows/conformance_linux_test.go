@@ -19,7 +19,7 @@ func TestConformance(t *testing.T) {
 	for name, totals := range map[string]string{
 		"file":       "80 passed, 0 failed",
 		"file-group": "92 passed, 0 failed",
-		"mqtt":       "87 passed, 0 failed",
+		"mqtt":       "88 passed, 0 failed",
 		"pipe":       "73 passed, 0 failed",
 		"zmq":        "71 passed, 0 failed",
 	} {

@@ -40,6 +40,12 @@ func optionalCases() []Case {
 			Run:   caseAddresses,
 		},
 		{
+			ID: "setup/prune", Section: sectionCalls,
+			Claim:   "With prunes_subscriptions, a recorded subscription ends at the broker once the host no longer has it. Current ones go on.",
+			Fix:     "When the broker has confirmed the current subscriptions, unsubscribe the other recorded ones.",
+			Applies: allConditions(ifSubscribes, ifPrunes), Needs: needFeed, Run: casePrune,
+		},
+		{
 			ID: "schema/find", Section: sectionSchemas,
 			Claim:   "FindSchema answers NOT_FOUND for a forged reference, and the same schema in every process for a delivered one.",
 			Fix:     "Put all that identifies the schema into the reference, and answer NOT_FOUND if that is malformed.",
@@ -139,6 +145,50 @@ func caseAddresses(t *Trial) {
 			t.Errorf("a peer cannot dial the address %q", address)
 		}
 	}
+}
+
+func ifPrunes(info *PluginInfo) string {
+	if !info.Describe.GetPrunesSubscriptions() {
+		return "the plugin does not declare prunes_subscriptions"
+	}
+	return ""
+}
+
+// casePrune replaces a subscription with another, and then restores it. The broker must not have kept messages
+// for it in between.
+func casePrune(t *Trial) {
+	second := t.newSecondSubscription()
+	replacement := newRegistration(0, second.name, t.Options)
+	start := func(r *transportpb.Registration) *Sub {
+		p := t.StartConfigured()
+		req := t.InspectRequest()
+		req.Registrations = []*transportpb.Registration{r}
+		group := p.Inspect(req).GetRegistrations()[0].GetGroup()
+		p.recorded = []*transportpb.Queue{{Name: t.Subscription(), Group: group}, {Name: second.name, Group: group}}
+		p.Connect()
+		s := p.Open(r)
+		s.Credit(defaultWindowMessages, defaultWindowBytes)
+		return s
+	}
+
+	s := start(t.registration())
+	s.Finish(s.feedAndTake(1)...)
+	s.shutDown()
+
+	s = start(replacement)
+	s.Finish(s.awaitKeys(second.feed(s.p, 1))...)
+	s.shutDown()
+
+	// A process that subscribes might discard these messages itself.
+	sender := t.StartConfigured()
+	sender.Inspect(&transportpb.InspectRequest{Destinations: t.InspectRequest().GetDestinations()})
+	sender.Connect()
+	unwanted := t.Feed(sender, 3)
+	sender.Close()
+
+	s = start(t.registration())
+	s.expectAbsent(unwanted, "they were sent after the subscription had been replaced")
+	s.shutDown()
 }
 
 func caseFindSchema(t *Trial) {

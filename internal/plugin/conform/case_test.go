@@ -59,6 +59,7 @@ func TestEveryOptionalInterfaceHasACase(t *testing.T) {
 		"Seeker":             "seek/positions",
 		"SourceFinder":       "setup/find-source",
 		"StatsReporter":      "stats/backlog",
+		"SubscriptionPruner": "setup/prune",
 	}
 	declaration := regexp.MustCompile(`(?m)^type ([A-Z]\w*) interface`)
 	sdk, _ := filepath.Glob("../../../pluginapi/*.go")

@@ -38,6 +38,7 @@ type Process struct {
 
 	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
+	recorded   []*transportpb.Queue // the subscriptions that Connect passes as recorded
 	connection *transportpb.ConnectResponse
 
 	ctx         context.Context // parent of the stream contexts
@@ -222,7 +223,7 @@ func (p *Process) connect(ctx context.Context) error {
 	p.t.mu.Lock()
 	resume := p.t.resume
 	p.t.mu.Unlock()
-	r, err := p.link.Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
+	r, err := p.link.Connect(ctx, &transportpb.ConnectRequest{Resume: resume, RecordedSubscriptions: p.recorded})
 	if err == nil {
 		p.t.saveResume(r.GetResume())
 		p.connection = r

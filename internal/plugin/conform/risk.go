@@ -39,6 +39,7 @@ var risks = map[string]string{
 	"publish/full":             "While the broker is full, good messages may be lost or dead-lettered instead of waiting.",
 	"publish/abort":            "After a network partition, an old outbox message may arrive behind newer ones of its key.",
 	"setup/find-source":        "doctor may not report a mistyped or deleted source.",
+	"setup/prune":              "After a subscription is edited, messages may be handled twice or pile up at the broker.",
 	"stats/backlog":            "longshore move may be unable to tell that a subscription is drained, or may leave messages behind.",
 	"stats/problem":            "A subscription that cannot read may look healthy, or stay down after the cause has ended.",
 	"unsettled/outage":         "Messages that are sent while the plugin is disconnected may be lost.",
