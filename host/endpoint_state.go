@@ -122,6 +122,9 @@ func (a *attachedEndpoint) chooseEventPrefix() string {
 }
 
 func (a *attachedEndpoint) onStateChanged(st endpoint.Status) {
+	if st.State == endpoint.Up {
+		a.run.durable.EndpointUp()
+	}
 	if m := a.run.opts.meter; m != nil {
 		m.EndpointChanged(EndpointEvent{
 			Endpoint: a.config.name, State: EndpointState(st.State), Since: st.Since, Reason: st.Reason, Generation: st.Generation,

@@ -112,7 +112,8 @@ func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) 
 // sampleOutage returns a stall.Wait if any work needs this endpoint, which is down. An active
 // subscription always counts as work, because its backlog is unknown during an outage.
 func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Counts, parked bool) []stall.Wait {
-	needed := counts.Missing > 0 || parked || time.Since(a.failedAt) < stillTried || a.run.durable.Outbox(a.config.name) > 0
+	stored := parked || a.run.durable.HasDue(a.config.name) || a.run.durable.Outbox(a.config.name) > 0
+	needed := stored || counts.Missing > 0 || time.Since(a.failedAt) < stillTried
 	moved := counts.Confirmed // deliveries count as progress too, because a broker that blocks publishers may still deliver
 	for _, s := range a.subs {
 		needed = needed || s.wantsMessages()

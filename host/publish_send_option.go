@@ -80,8 +80,8 @@ func WithContentType(t string) SendOption { return func(s *send) { s.contentType
 func WithDedupID(id string) SendOption { return func(s *send) { s.dedupID = id } }
 
 // WithDelay delivers the message after d. If the destination cannot delay it that
-// long, the host stores it in the journal and publishes it, at least once, when it is
-// due. Without a journal, or in a [Request], such a delay is an error.
+// long, or is disconnected, the host stores it in the journal and publishes it, at least once,
+// when it is due. Without a journal, or in a [Request], a delay that is too long is an error.
 //
 // The receipt of a stored message is empty and means that the journal has it durably.
 // If the transport later refuses the message, it is parked; see [WithJournal]. While the

@@ -169,8 +169,8 @@ var endlessWaits = map[string]endlessWait{
 	"broker that is down": {
 		rules: hourly(host.LocalRetries()), begin: takeOutDown, handle: scheduling(time.Second), publishes: true,
 		stops: "scheduled messages", crowdReports: "stalled by the broker",
-		shows:   "stalled by the broker; 1 publishing in the journal",
-		release: (*waitRig).fixCause, remove: (*waitRig).cancelBetweenTries,
+		shows:   "stalled by the broker; 1 scheduled in the journal",
+		release: (*waitRig).fixCause, remove: (*waitRig).cancel,
 	},
 }
 

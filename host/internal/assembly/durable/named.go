@@ -33,18 +33,12 @@ type namedCounts struct{ waiting, orphaned int }
 func newNamed(r *Runtime, wake func()) *named {
 	store := r.o.Journal.parts.Named
 	n := &named{r: r}
-	n.watch = schedule.NewWatch(schedule.WatchOptions{Store: store, CanPublish: n.canPublish, Wake: wake})
+	n.watch = schedule.NewWatch(schedule.WatchOptions{Store: store, CanPublish: r.canPublish, Wake: wake})
 	n.writer = schedule.NewWriter(store, n.watch.Expect)
 	n.counter = newCounter(n.count, batch.Timeout, time.Minute)
 	n.orphans = lograte.NewOrphans(r.o.Log, "journal holds scheduled messages for an endpoint that is not configured; they are kept",
 		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore scheduled cancel")
 	return n
-}
-
-func (n *named) canPublish(endpoint string) bool {
-	e := n.r.endpoints[endpoint]
-	down, _ := e.Window.Outage()
-	return e.Ready() && !down && !n.r.sources.Halted(endpoint)
 }
 
 func (n *named) count(ctx context.Context) (counts namedCounts, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // Sample returns the work that waits for the journal.
@@ -38,6 +39,13 @@ func (r *Runtime) Sample() (waits []stall.Wait) {
 		})
 	}
 	return waits
+}
+
+// HasDue reports whether the journal has an unclaimed copy or scheduled message that is due for an endpoint.
+func (r *Runtime) HasDue(endpoint string) bool {
+	return slices.ContainsFunc(r.copies.Status().Endpoints, func(s journaltype.JournalStats) bool {
+		return s.Endpoint == endpoint && !s.NextDue.IsZero() && s.NextDue.Before(time.Now())
+	})
 }
 
 // Outbox returns the number of messages in an endpoint's outbox at the latest heartbeat.

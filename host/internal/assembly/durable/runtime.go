@@ -147,9 +147,11 @@ func (r *Runtime) newCopyStore() *copies.Store {
 	if !j.Exists() {
 		return nil
 	}
-	o := copies.StoreOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
+	o := copies.StoreOptions{
+		Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured, CanPublish: r.canPublish,
+	}
 	if j.IsShared() {
-		o.NewKey, o.Moving = shared.NewKeys(), r.sources.Halted
+		o.NewKey = shared.NewKeys()
 	}
 	var store *copies.Store
 	if j.KeepsNames() {
@@ -164,6 +166,21 @@ func (r *Runtime) newCopyStore() *copies.Store {
 func (r *Runtime) configured(endpoint string) bool {
 	e, ok := r.endpoints[endpoint]
 	return ok && !e.Lost()
+}
+
+// canPublish reports whether an endpoint's due messages may leave the journal. Its subscriptions must be open,
+// or a broker could drop the messages that are meant for them.
+func (r *Runtime) canPublish(endpoint string) bool {
+	e := r.endpoints[endpoint]
+	down, _ := e.Window.Outage()
+	return e.Ready() && !down && !r.sources.Halted(endpoint)
+}
+
+// EndpointUp publishes the messages that fell due while an endpoint was down.
+func (r *Runtime) EndpointUp() {
+	if store := r.copies.Store(); store != nil {
+		store.Wake()
+	}
 }
 
 // AddEndpoint adds an endpoint.

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Delayer stores scheduled messages, and messages whose delay is too long for their destination.
+// Delayer stores scheduled messages, and messages whose destination cannot delay them.
 type Delayer interface {
 	// Store saves a message without blocking, and calls done exactly once. It may retain out's memory.
 	Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt))
@@ -33,12 +33,17 @@ func (w *Window) diverts(p *Item) bool {
 	}
 	// A scheduled message always goes to the Delayer: a broker counts the delay from its arrival, which an
 	// outage can postpone.
-	later := out.DeliverAfter > 0 && (out.DeliverAfter >= p.Caps.MaxDelay || out.Schedule != nil)
-	if !later && out.ScheduleName() == "" {
+	if out.Schedule == nil && (out.DeliverAfter <= 0 || w.brokerDelays(p)) {
 		return false
 	}
 	out.Message, out.Options, out.DedupID = out.Message.Clone(), bytes.Clone(out.Options), strings.Clone(out.DedupID)
 	return true
+}
+
+// brokerDelays reports whether the broker supports p's delay, and is connected.
+func (w *Window) brokerDelays(p *Item) bool {
+	down, _ := w.Outage()
+	return !down && p.Out.DeliverAfter < p.Caps.MaxDelay
 }
 
 func (w *Window) onStored(p *Item, r frame.Receipt) {

@@ -131,7 +131,7 @@ func (w *Window) Send(p *Item) bool {
 	}
 	switch {
 	case fault != nil:
-	case p.Waits, p.Out.ScheduleName() != "":
+	case p.Waits, diverted:
 		fault = w.ended()
 	case w.closed || p.Kind != KindCopy:
 		fault = w.unavailable()

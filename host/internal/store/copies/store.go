@@ -45,8 +45,9 @@ type StoreOptions struct {
 	PublishTimeout time.Duration
 	// Configured reports whether an endpoint exists. Records for others are left alone.
 	Configured func(endpoint string) bool
-	// Moving, if set, reports whether an endpoint's records must wait, although they are due.
-	Moving func(endpoint string) bool
+	// CanPublish, if set, reports whether an endpoint's due records may be claimed. Until then they
+	// keep their order in the journal.
+	CanPublish func(endpoint string) bool
 	// NewKey, if set, supplies the key of each new record that has none.
 	NewKey func() string
 }
@@ -206,7 +207,7 @@ func (b *Store) claimDue(ctx context.Context, to *Scheduler) (wait time.Duration
 		status.Waiting += s.Waiting
 		status.Scheduled += s.Scheduled
 		status.Parked += s.Parked
-		if b.moving(s.Endpoint) {
+		if !b.canPublish(s.Endpoint) {
 			continue
 		}
 		status.NextDue = clock.Earliest(status.NextDue, s.NextDue)
@@ -224,11 +225,13 @@ func (b *Store) claimDue(ctx context.Context, to *Scheduler) (wait time.Duration
 	return wait, err
 }
 
-func (b *Store) moving(endpoint string) bool { return b.o.Moving != nil && b.o.Moving(endpoint) }
+func (b *Store) canPublish(endpoint string) bool {
+	return b.o.CanPublish == nil || b.o.CanPublish(endpoint)
+}
 
 func (b *Store) claim(ctx context.Context, endpoint string, to *Scheduler) (int, error) {
 	b.mu.Lock()
-	room, running := b.claims.room(endpoint), !b.writer.Stopped() && !b.moving(endpoint)
+	room, running := b.claims.room(endpoint), !b.writer.Stopped()
 	b.claiming = endpoint
 	b.mu.Unlock()
 	defer func() {
@@ -236,7 +239,7 @@ func (b *Store) claim(ctx context.Context, endpoint string, to *Scheduler) (int,
 		defer b.mu.Unlock()
 		b.claiming = ""
 	}()
-	if !running {
+	if !running || !b.canPublish(endpoint) { // ask again, because a move may have seen no claim in progress
 		return 0, nil
 	}
 	if room.messages <= 0 || room.bytes <= 0 {
