@@ -44,10 +44,13 @@ func (a admin) DeadLetter(ctx context.Context, id string) (journal.DeadLetter, e
 
 func (a admin) DeadLetterGroups(ctx context.Context, f journal.DeadLetterFilter) (groups []journal.DeadLetterGroup, err error) {
 	const end = " FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
+	// A trigger sets the column last to the time of an import, which would make old failures look new.
+	const last = "CASE WHEN (SELECT first_stored" + end + "DESC LIMIT 1) IS NULL THEN last " +
+		"ELSE (SELECT max(" + letterTime + ") FROM longshore.letters WHERE group_id = g.id) END"
 	var g journal.DeadLetterGroup
 	c := a.d.newCondition().andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
-	err = a.eachRow(ctx, "SELECT id, "+queueNamesSQL("g")+", pattern, (SELECT error"+end+"DESC LIMIT 1), size, (SELECT "+letterTime+end+"LIMIT 1), last FROM longshore.letter_groups g WHERE "+
-		c.String()+" AND "+queueCondition(c, f.Endpoint, f.Subscription)+" ORDER BY size DESC, id", c,
+	err = a.eachRow(ctx, "SELECT id, "+queueNamesSQL("g")+", pattern, (SELECT error"+end+"DESC LIMIT 1), size, (SELECT "+letterTime+end+"LIMIT 1), "+last+
+		" FROM longshore.letter_groups g WHERE "+c.String()+" AND "+queueCondition(c, f.Endpoint, f.Subscription)+" ORDER BY size DESC, id", c,
 		[]any{&g.ID, scanText(&g.Endpoint), scanText(&g.Subscription), scanText(&g.Pattern), scanText(&g.Example), &g.Count, a.d.scanTime(&g.First), a.d.scanTime(&g.Last)},
 		func() {
 			g.First, g.Last = g.First.UTC(), g.Last.UTC()

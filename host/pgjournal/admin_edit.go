@@ -36,15 +36,6 @@ func (a admin) EditDeadLetter(ctx context.Context, id string, headers core.Heade
 	return err
 }
 
-// A trigger sets a group's last time to that of an import, which would make old failures look new. These
-// statements surround the insert, and use the letters' own times instead.
-const (
-	rememberLastSQL = `SELECT set_config('longshore.last', coalesce(jsonb_object_agg(g.id, g.last), '{}')::text, true)
-		FROM longshore.queues q JOIN longshore.letter_groups g ON g.queue = q.id WHERE service = $1`
-	correctLastSQL = `UPDATE longshore.letter_groups g SET last = greatest(added.last, (current_setting('longshore.last')::jsonb ->> g.id::text)::bigint)
-		FROM (SELECT group_id, max(` + letterTime + `) AS last FROM longshore.letters WHERE dedup = ANY($1) GROUP BY 1) added WHERE g.id = added.group_id`
-)
-
 func (a admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (int, error) {
 	var l dlq.Letter
 	present := make(map[string]dlq.Letter)
@@ -67,9 +58,7 @@ func (a admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (int, e
 	var before, after int
 	if err := a.j.writeUnfenced(ctx, func(b *pgx.Batch) {
 		b.Queue(count, dedups).QueryRow(scanInto(&before))
-		b.Queue(rememberLastSQL, a.d.service)
 		a.d.insertLetters(b, &fence{service: a.d.service}, rows)
-		b.Queue(correctLastSQL, dedups)
 		b.Queue(count, dedups).QueryRow(scanInto(&after))
 	}); err != nil {
 		return 0, err
