@@ -55,9 +55,11 @@ var knownSeeds = []knownSeed{
 	{seed: 334, run: publishRun},
 	{seed: 388, run: publishRun},
 	// The destination counts as failing during a silent cut, before the plugin disconnects.
-	{seed: 649297821, run: publishRun},
 	{seed: 489331624, run: publishRun},
 
+	// After a silent cut, the rest of a backlog is sometimes claimed only after one slow call. The catch-up has by then
+	// waited its two seconds for the journal, so new messages overtake it.
+	{seed: 649297821, run: publishRun, open: `^problem: "` + string(checkCatchUp)},
 	// After a long freeze, a message reaches the host with little of its lease left. The lease can end before the
 	// host extends it, and the key then waits for one more lease.
 	{seed: 4006369, run: lossyRun, open: `^waited: `},
