@@ -29,7 +29,7 @@ const (
 	levelWarning = "warning"
 )
 
-// notices decides what users are told besides the problems, including the all-clear. Clients only show the
+// notices decides what the service reports besides its problems, including "No problems." Clients only show the
 // result. reasons are the lines of /readyz.
 func notices(h *host.Health, reasons []string) []Notice {
 	var warnings []Notice
